@@ -72,12 +72,9 @@ export function servingNodes({ nodes, system }: Pick<Cluster, 'nodes' | 'system'
 /**
  * The nodes that a nemesis may target. Nodes that serve clients are always included. A node that
  * runs a supporting service, such as a database, is included only if its `survives` list names this
- * nemesis. Partitions and network faults may target any node.
+ * nemesis.
  */
 export function targetNodes({ nodes, system }: Cluster, nemesis: string): readonly string[] {
-  if (nemesis === 'partition' || nemesis === 'network') {
-    return nodes;
-  }
   const dependencies = dependenciesOf(system);
   return nodes.filter((node) => {
     const dependency = dependencies.get(node);

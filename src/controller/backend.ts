@@ -4,10 +4,7 @@
 import { release, totalmem } from 'node:os';
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { clock } from '../nemesis/faults/clock.ts';
-import { deletePod } from '../nemesis/faults/delete-pod.ts';
-import { upgrade } from '../nemesis/faults/upgrade.ts';
-import { getNemesisKind } from '../nemesis/spec.ts';
+import { getNemesisKind, traitsOf } from '../nemesis/spec.ts';
 import { crashesAtBreakpoints, featuresOf } from './scenarios/unavailable-faults.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
@@ -65,13 +62,14 @@ export async function createCluster(
 
   const { nodes, seed, kubernetes } = spec;
   const kinds = spec.nemeses.map(({ name }) => getNemesisKind(name, definitions.userNemeses));
+  const traits = spec.nemeses.map(traitsOf);
   const system = systemOf(spec, definitions);
   // Some faults need features of the containers, such as the interception of system calls.
   const features = spec.nemeses.flatMap((nemesis) => featuresOf(nemesis, system, definitions.userNemeses));
   const common = { log, system, features, systemOptions: spec.system.options };
   if (kubernetes !== undefined) {
     const { KubernetesCluster } = await import('../cluster/kubernetes/kubernetes-cluster.ts');
-    const options = { ...common, target: kubernetes, podFaultsEnabled: kinds.includes(deletePod) };
+    const options = { ...common, target: kubernetes, podNemesis: traits.find(({ deletesPods }) => deletesPods)?.name };
     return new KubernetesCluster({ runId, nodes, seed }, options);
   }
 
@@ -86,8 +84,8 @@ export async function createCluster(
       ...common,
       breakpointsEnabled,
       diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
-      clockFaultsEnabled: kinds.includes(clock),
-      upgradesNodes: kinds.includes(upgrade),
+      clockFaultsEnabled: traits.some(({ skewsClocks }) => skewsClocks),
+      upgradesNodes: traits.some(({ changesImage }) => changesImage),
     },
   );
 }

@@ -5,6 +5,7 @@ import * as v from 'valibot';
 import { messageOf, UsageError } from '../base/errors.ts';
 import { deadlineAfter } from '../base/ports/clock.ts';
 import { aFunction, anyObject, aString, findProblems, objectOf, stringMatching } from '../base/schemas.ts';
+import { ownValue } from '../base/value-checks.ts';
 import { awaitResponse } from '../cluster/await-response.ts';
 import type { Cluster, Link } from '../cluster/cluster.ts';
 import { type FaultEffect, nodesWith } from '../history/fault-events.ts';
@@ -12,8 +13,9 @@ import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type BreakpointWait, waitForBreakpoint } from './breakpoint-wait.ts';
-import type { Evidence, Fault, FaultTarget, NemesisKind } from './nemesis.ts';
-import { leavesQuorum, NodeTargets, targetedNodes, targetOption } from './targets.ts';
+import type { Evidence, Fault, FaultTarget, NemesisKind, TargetOf } from './nemesis.ts';
+import { defineKind, parseTarget } from './nemesis.ts';
+import { hitting, nodeChooser, onNodes, targetOption } from './targets.ts';
 import { timingOptions } from './timing.ts';
 
 /**
@@ -81,6 +83,9 @@ const nemesisSchema = objectOf<NemesisDefinition>({
   hasEffect: aFunction,
 });
 
+const optionsField = { options: v.optional(v.record(v.string(), v.string()), {}) };
+const targetSchema = (cluster: Cluster) => onNodes(cluster, optionsField);
+
 const observeTimeoutMs = 1000;
 const breakpointTimeoutMs = 5000;
 const userCallTimeoutMs = 10_000;
@@ -117,27 +122,25 @@ export function toNemesisKind(definition: NemesisDefinition): NemesisKind {
     `${declared.summary} (${declared.default})`,
   ]);
 
-  return {
+  return defineKind({
     name,
     summary,
     options: { ...targetOption, ...Object.fromEntries(summaries) },
     userOptions,
     usesBreakpoints: () => definition.usesBreakpoints === true,
     isInjectable: ({ breakpoints }) => breakpoints !== null || !definition.usesBreakpoints,
+    target: targetSchema,
     create: (options, context) => {
-      const targets = new NodeTargets(options, name, context);
+      const choose = nodeChooser(options, name, context);
       const chosen = Object.entries(userOptions).map(([option, declared]) => {
-        const value = options.get(option) ?? declared.default;
+        const value = ownValue(options, option) ?? declared.default;
         validateUserOption(name, option, declared, value);
         return [option, value];
       });
-      return async (cluster, first) => ({
-        ...(await targets.choose(cluster, first)),
-        options: Object.fromEntries(chosen),
-      });
+      return async (cluster, first) => ({ ...(await choose(cluster, first)), options: Object.fromEntries(chosen) });
     },
     createFault: (target, cluster) => createFault(definition, target, cluster),
-  };
+  });
 }
 
 /** Throws a UsageError if an option of a user-defined nemesis does not allow the value. */
@@ -150,19 +153,12 @@ export function validateUserOption(nemesis: string, option: string, { values }: 
 
 /** The options in the target of a user-defined fault, which may come from a stored run. */
 export function optionsOfTarget(target: FaultTarget): InjectionContext['options'] {
-  const result = v.safeParse(v.record(v.string(), v.string()), target['options'] ?? {});
-  if (result.success) {
-    return result.output;
-  }
-  throw new UsageError('bad-plan', "the options in a fault's target are not strings", {
-    remedy: 'Replay a run that was recorded by this version of raft-chaos.',
-  });
+  return parseTarget(v.object(optionsField), target).options;
 }
 
 /** Creates a fault that calls the user's `inject` and `heal`, and observes its nodes in between. */
-function createFault(definition: NemesisDefinition, target: FaultTarget, cluster: Cluster): Fault {
-  const hitNodes = targetedNodes(target, cluster);
-  const chosen = optionsOfTarget(target);
+function createFault(definition: NemesisDefinition, target: TargetOf<typeof targetSchema>, cluster: Cluster): Fault {
+  const { nodes: hitNodes, options: chosen } = target;
   const options = Object.fromEntries(
     Object.entries(definition.options ?? {}).map(([name, declared]) => [name, chosen[name] ?? declared.default]),
   );
@@ -182,8 +178,7 @@ function createFault(definition: NemesisDefinition, target: FaultTarget, cluster
   return {
     description: hitNodes.join(' '),
     effects: [{ kind: 'custom', nodes: hitNodes }],
-    leavesQuorum: leavesQuorum(cluster, hitNodes),
-    hit: hitNodes,
+    ...hitting(cluster, hitNodes),
     inject: async (faultName) => {
       const baselines = await takeBaselines();
       const error = await captureError(cluster, () => definition.inject(createContext(faultName)));

@@ -1,6 +1,7 @@
 // The vocabulary of fault injection, from the general to the concrete:
 //
-// - A `NemesisKind`, such as `partition`, is a file in `faults/`, listed in `spec.ts`.
+// - A `NemesisKind`, such as `partition`, is a file in `faults/`, listed in `spec.ts`. It declares
+//   its `FaultTraits`, which the rest of the harness asks for in place of its name or options.
 // - A `Nemesis` is a kind with options. It chooses faults, but not when they happen.
 // - A `FaultTarget` is what a nemesis has chosen for one fault, as JSON, such as
 //   `{"shape":"halves","groups":[...]}`.
@@ -10,20 +11,24 @@
 // All random choices go into the target, which the history keeps. So a fault can be replayed
 // without the nemesis that chose it.
 
+import * as v from 'valibot';
+import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import type { FaultRecord } from '../checker/verdict.ts';
+import type { Capabilities } from '../cluster/capabilities.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Feature } from '../cluster/features.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition, SystemOption } from '../system/definition.ts';
+import type { FaultTraits } from '../system/fault-traits.ts';
 import type { Timing } from './timing.ts';
 
 /** A nemesis with its options, as plain data. */
 export interface NemesisSpec {
   /** The name of a built-in nemesis, or the module of a user-defined one. */
   readonly name: string;
-  readonly options: Readonly<Record<string, string>>;
+  readonly options: NemesisOptions;
 }
 
 /** A nemesis (the part of a test that injects faults), configured with its options. */
@@ -63,7 +68,7 @@ export type FaultTarget = Readonly<Record<string, unknown>>;
  * Chooses the next fault's target. `first` is the preferred node to hit, if there is one. `turn`
  * is the fault's one-based number. The function may be called more than once for the same fault.
  */
-export type ChooseTarget = (cluster: Cluster, first?: string, turn?: number) => Promise<FaultTarget>;
+export type ChooseTarget<Target = FaultTarget> = (cluster: Cluster, first?: string, turn?: number) => Promise<Target>;
 
 /** A fault with concrete targets. It is injected once and healed once. */
 export interface Fault {
@@ -117,7 +122,7 @@ export function counted(count: number): Pick<Evidence, 'effective' | 'unnoticed'
 }
 
 /** A kind of nemesis, as shown by `raft-chaos list nemeses`. */
-export interface NemesisKind {
+export interface NemesisKind<Chosen = FaultTarget, Target = FaultTarget> {
   readonly name: string;
   readonly summary: string;
   /**
@@ -135,15 +140,15 @@ export interface NemesisKind {
   isSwarmDefault?(system: SystemDefinition): boolean;
   /** Whether it applies only to a system with a leader. */
   readonly needsLeader?: true;
-  /** Whether its faults make nodes unavailable, so that hitting the leader forces an election. */
-  readonly stopsNodes?: true;
+  /** Completes "n1 was never …". Defaults to `hit by NAME`. */
+  readonly participle?: string;
   /** Defaults to `outage`. */
   readonly impact?: Impact;
   /**
    * Parses the options and returns a function that chooses targets. Throws a UsageError for an
    * invalid value.
    */
-  create(options: NemesisOptions, context: NemesisContext): ChooseTarget;
+  create(options: NemesisOptions, context: NemesisContext): ChooseTarget<Chosen>;
   /**
    * Returns the field that this nemesis needs and the system's definition lacks, such as
    * `actions.changeMembers`, or else null.
@@ -158,25 +163,70 @@ export interface NemesisKind {
    * Whether the nemesis sets breakpoints, which stop a node at a chosen file operation or line of
    * output. If so, the harness also intercepts the output of nodes in Docker.
    */
-  usesBreakpoints?(options: Readonly<Record<string, string>>, system: SystemDefinition): boolean;
+  usesBreakpoints?(options: NemesisOptions, system: SystemDefinition): boolean;
   /**
    * Returns false if, with these options, the nemesis only runs an operator's actions and injects
    * no faults. Defaults to true.
    */
-  injectsFaults?(options: Readonly<Record<string, string>>): boolean;
+  injectsFaults?(options: NemesisOptions): boolean;
   /** Returns the features that the nemesis needs from the machine, such as a packet filter. */
-  features?(options: Readonly<Record<string, string>>, system: SystemDefinition): readonly Feature[];
-  /** Whether its faults may change the cluster's members. */
-  readonly changesMembers?: true;
+  features?(options: NemesisOptions, system: SystemDefinition): readonly Feature[];
+  /** Says what it does with these options, which may not have been validated yet. */
+  traits?(options: NemesisOptions): Omit<FaultTraits, 'name' | 'nodes' | 'isOnce'>;
+  /** Throws a UsageError if it cannot work in this run, or could make a correct system fail. */
+  validate?(spec: NemesisSpec, run: RunOutline): void;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */
   isInjectable?(cluster: Cluster, options: NemesisOptions): boolean;
   /**
    * Creates a fault for the given target, which may come from another run's history. Throws a
    * UsageError if the target does not match this cluster.
    */
-  createFault(target: FaultTarget, cluster: Cluster): Fault;
+  createFault(target: Target, cluster: Cluster): Fault;
   /** Returns random options for a swarm run. Absent if swarms use it only on request. */
-  randomOptions?(random: Random, nodeCount: number): Readonly<Record<string, string>>;
+  randomOptions?(random: Random, nodeCount: number): NemesisOptions;
+}
+
+/** What a nemesis is validated against. */
+export interface RunOutline extends Capabilities {
+  readonly system: SystemDefinition;
+  /** Names the system in messages, as in `--system etcd`. */
+  readonly label: string;
+  /** The nodes that serve clients. */
+  readonly nodes: readonly string[];
+  /** All nemeses of the run, including the one that is validated. */
+  readonly nemeses: readonly FaultTraits[];
+}
+
+/**
+ * Returns the schema of a kind's targets, which accepts only the nodes of this cluster. Stored runs
+ * keep their targets, so it must accept every target that a release has ever chosen.
+ */
+type TargetSchema<Chosen = FaultTarget, Target = unknown> = (cluster: Cluster) => v.GenericSchema<Chosen, Target>;
+export type TargetOf<Schema extends TargetSchema> = v.InferOutput<ReturnType<Schema>>;
+
+/** Makes a kind whose `createFault` gets only targets that match its schema. */
+export function defineKind<Chosen extends FaultTarget, Target>(
+  kind: { readonly target: TargetSchema<Chosen, Target> } & NemesisKind<NoInfer<Chosen>, NoInfer<Target>>,
+): NemesisKind {
+  return { ...kind, createFault: (target, on) => kind.createFault(parseTarget(kind.target(on), target), on) };
+}
+
+/** Throws a UsageError unless a target, which may come from a stored run, matches the schema. */
+export function parseTarget<Target>(schema: v.GenericSchema<unknown, Target>, target: FaultTarget): Target {
+  const { success, output, issues } = v.safeParse(schema, target);
+  if (success) {
+    return output;
+  }
+  const message = `fault target ${JSON.stringify(target)} has no usable ${v.getDotPath(issues[0])}. ${issues[0].message}`;
+  throw new UsageError('bad-plan', message, { remedy: 'Replay with the nodes and the system of the original run.' });
+}
+
+/** Throws a UsageError if a stored fault needs a port that only another `backend` has. */
+export function requirePort<Port>(port: Port | null | undefined, purpose: string, backend: Cluster['backend']): Port {
+  if (port == null) {
+    throw new UsageError('bad-plan', `this cluster cannot ${purpose}`, { remedy: `Replay with --backend ${backend}.` });
+  }
+  return port;
 }
 
 /** User-defined nemeses, by module. */
@@ -194,8 +244,5 @@ export interface NemesisContext {
   readonly knownLeader?: (() => string | null) | undefined;
 }
 
-/**
- * The options that the user passed to a nemesis, keyed by name. Unknown names have already been
- * rejected.
- */
-export type NemesisOptions = ReadonlyMap<string, string>;
+/** The options that the user passed to a nemesis, keyed by name. */
+export type NemesisOptions = Readonly<Record<string, string>>;

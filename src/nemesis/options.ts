@@ -1,13 +1,27 @@
 // Helpers that parse a nemesis's options, such as `target=leader`, and choose among their values.
 
 import { UsageError, unknownNameError } from '../base/errors.ts';
+import { formatPairs } from '../base/options.ts';
 import type { Random } from '../base/random.ts';
-import type { NemesisOptions } from './nemesis.ts';
+import type { NemesisOptions, NemesisSpec } from './nemesis.ts';
 
 /** The help text of `case=` for the nemeses that run hard cases: partition, kill and pause. */
 export const caseOption = {
   case: 'the hard case to play, or several joined by +; selects --scenario hard-cases, and excludes other options',
 };
+
+export function formatNemesis({ name, options }: NemesisSpec): string {
+  return [name, ...formatPairs(options)].join(':');
+}
+
+/** Throws a UsageError if the nemesis `isUnfit` for its run. `problem` continues its name. */
+export function refuseIf(spec: NemesisSpec, isUnfit: boolean, problem: string): void {
+  if (isUnfit) {
+    throw new UsageError('bad-nemesis', `nemesis ${formatNemesis(spec)} ${problem}`, {
+      remedy: 'Change the options or the system to meet this requirement, or remove this nemesis from --nemesis.',
+    });
+  }
+}
 
 /**
  * Returns the choice with the given name. If there is none, throws a UsageError that lists the
@@ -31,7 +45,7 @@ export function allowedChoices<T extends string>(
   choices: readonly T[],
   defaults = choices,
 ) {
-  const value = options.get(option);
+  const value = options[option];
   return value === undefined ? defaults : [parseChoice(value, choices, option)];
 }
 
@@ -52,11 +66,7 @@ export function parseNumberOption(nemesis: string, option: string, text: string,
 /**
  * For swarms: fixes an option to one of its choices in half of the runs, and omits it otherwise.
  */
-export function randomChoiceOption(
-  random: Random,
-  option: string,
-  choices: readonly string[],
-): Readonly<Record<string, string>> {
+export function randomChoiceOption(random: Random, option: string, choices: readonly string[]): NemesisOptions {
   return random.integer(1, 2) === 1 ? {} : { [option]: random.pick(choices) };
 }
 

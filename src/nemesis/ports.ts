@@ -19,8 +19,6 @@ export interface PlayerDeps {
   readonly hasLinearizableReads: boolean;
   /** If false, a crash is skipped if it would leave no node running. */
   readonly mayKillAll: boolean;
-  /** Whether hard cases may use `kill` besides their own kind of fault. */
-  readonly mayKill: boolean;
   /**
    * Waits for a healed cluster to make progress, and resolves to true if it does not. No further
    * fault should then be injected, because it could hide the problem. `isCaughtUp` says that the

@@ -5,8 +5,11 @@
 
 import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
-import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import type { FaultTraits } from '../system/fault-traits.ts';
+import { maySurvive } from '../system/scenarios.ts';
+import type { SystemOptions } from '../system/tuning.ts';
 import { action } from './faults/action.ts';
 import { clock } from './faults/clock.ts';
 import { deletePod } from './faults/delete-pod.ts';
@@ -20,10 +23,10 @@ import { partition } from './faults/partition.ts';
 import { pause } from './faults/pause.ts';
 import { power } from './faults/power.ts';
 import { restart } from './faults/restart.ts';
-import { pausesThread } from './faults/thread-pause.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
 import type { Nemesis, NemesisContext, NemesisKind, NemesisSpec, UserNemeses } from './nemesis.ts';
+import { formatNemesis } from './options.ts';
 import { parseTiming, timingOptions } from './timing.ts';
 
 /**
@@ -45,6 +48,10 @@ export const nodeNemesisKinds: readonly NemesisKind[] = [
 ];
 
 export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, action, lateWrites, httpErrors, deletePod];
+
+const palette = 'partition kill pause network clock power disk membership transfer restart upgrade';
+/** The kinds that have a colour of their own in reports, in the order of the colours. */
+export const colouredKinds = palette.split(' ');
 
 export function nemesisSpec(name: string, options: Readonly<Record<string, string | number>> = {}): NemesisSpec {
   return { name, options: Object.fromEntries(Object.entries(options).map(([key, value]) => [key, String(value)])) };
@@ -76,9 +83,7 @@ function syntaxError(text: string, problem: string): UsageError {
   return new UsageError('bad-nemesis', `nemesis ${text}: ${problem}`, { remedy });
 }
 
-export function formatNemesis({ name, options }: NemesisSpec): string {
-  return [name, ...formatPairs(options)].join(':');
-}
+export { formatNemesis };
 
 /** Formats nemeses as the value of `--nemesis`. */
 export function formatNemeses(specs: readonly NemesisSpec[]): string {
@@ -108,15 +113,23 @@ export function createNemesis(
   context: NemesisContext,
   timeLimitMs = Number.POSITIVE_INFINITY,
 ): Nemesis {
-  const { kind, options } = resolveNemesis(spec, context.userNemeses);
+  const kind = getNemesisKind(spec.name, context.userNemeses);
   const { name } = kind;
+  const known = Object.keys({ ...timingOptions, ...kind.options });
+  const unknown = Object.keys(spec.options).find((option) => !known.includes(option));
+  if (unknown !== undefined) {
+    throw new UsageError('bad-nemesis', `nemesis ${name} has no option ${JSON.stringify(unknown)}`, {
+      remedy: `${didYouMean(unknown, known)}Valid options: ${known.join(', ')}.`,
+    });
+  }
   if (kind.needsMultipleNodes && context.nodes.length < 2) {
     throw new UsageError('bad-nemesis', `nemesis ${name} needs more than one node`, {
       remedy: 'Add nodes (--nodes 5), or use another nemesis (--nemesis kill).',
     });
   }
 
-  const chooseTarget = kind.create(options, context);
+  const { stopsBy, holdsThread } = traitsOf(spec);
+  const chooseTarget = kind.create(spec.options, context);
   return {
     name,
     spec,
@@ -125,41 +138,36 @@ export function createNemesis(
       const target = await chooseTarget(cluster, first, turn);
       return { target, fault: kind.createFault(target, cluster) };
     },
-    stopsNodes: kind.stopsNodes === true && !pausesThread(spec),
+    stopsNodes: stopsBy !== undefined && !holdsThread,
     impact: kind.impact ?? (kind.injectsFaults?.(spec.options) === false ? 'planned-change' : 'outage'),
   };
 }
 
-/**
- * Whether a nemesis may erase a node's data. A user-defined one always may. `membership` does so
- * only if the system defines the action `removeMember`.
- */
-export function mayWipeNodes(spec: NemesisSpec, { hasRemoveMember }: { hasRemoveMember: boolean }): boolean {
-  return isModule(spec.name) || (hasRemoveMember && mayChangeMembers(spec));
+/** Returns what a nemesis will do. A user-defined one declares no traits. */
+export function traitsOf({ name, options }: NemesisSpec): FaultTraits {
+  const declared = nemesisKinds.find((kind) => kind.name === name)?.traits?.(options);
+  return { name, nodes: options['nodes']?.split('+'), isOnce: 'at' in options, ...declared };
 }
 
-/** Whether a nemesis may change the members. A user-defined one may do anything. */
-export function mayChangeMembers({ name }: NemesisSpec): boolean {
-  return isModule(name) || nemesisKinds.some((kind) => kind.name === name && kind.changesMembers);
+/** The hard cases that `case=` names. A user-defined nemesis may mean something else by it. */
+export function namedCases({ name, options }: NemesisSpec): readonly string[] {
+  return isModule(name) ? [] : (options['case']?.split('+') ?? []);
+}
+
+/**
+ * Whether a node must still have its data after a restart. The system must claim to survive kills,
+ * and no nemesis may wipe a node. A user-defined one may, and so may a change of members that uses
+ * the action `removeMember`.
+ */
+export function keepsData(system: SystemDefinition, options: SystemOptions, specs: readonly NemesisSpec[]): boolean {
+  const mayWipe = (spec: NemesisSpec) =>
+    isModule(spec.name) || (system.actions?.removeMember && traitsOf(spec).changesMembers);
+  return maySurvive(system, options, kill.name) && !specs.some(mayWipe);
 }
 
 /** Whether the cluster supports this nemesis. */
 export function isInjectable(spec: NemesisSpec, cluster: Cluster, userNemeses?: UserNemeses): boolean {
-  const { kind, options } = resolveNemesis(spec, userNemeses);
-  return kind.isInjectable?.(cluster, options) ?? true;
-}
-
-/** Throws a UsageError for an unknown nemesis or option. */
-function resolveNemesis({ name, options }: NemesisSpec, userNemeses: UserNemeses | undefined) {
-  const kind = getNemesisKind(name, userNemeses);
-  const known = Object.keys({ ...timingOptions, ...kind.options });
-  const unknown = Object.keys(options).find((option) => !known.includes(option));
-  if (unknown === undefined) {
-    return { kind, options: new Map(Object.entries(options)) };
-  }
-  throw new UsageError('bad-nemesis', `nemesis ${kind.name} has no option ${JSON.stringify(unknown)}`, {
-    remedy: `${didYouMean(unknown, known)}Valid options: ${known.join(', ')}.`,
-  });
+  return getNemesisKind(spec.name, userNemeses).isInjectable?.(cluster, spec.options) ?? true;
 }
 
 /** Looks up a nemesis by its name or module. Throws a UsageError if there is none. */
@@ -180,20 +188,7 @@ export function getNemesisKind(name: string, userNemeses?: UserNemeses): Nemesis
   throw unknownNameError('unknown-nemesis', 'nemesis', name, known, 'See `raft-chaos list nemeses`.');
 }
 
-/** With the option `files=PATTERN`, the disk nemesis permanently damages the matching files. */
-export function damagesFiles({ name, options }: NemesisSpec): boolean {
-  return name === 'disk' && 'files' in options;
-}
-
-/**
- * Whether a fault can be injected on the run's platform. Disk, clock and thread faults do not work
- * on Kubernetes, because they need a process that the harness has started.
- */
-export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = false): boolean {
-  if (!onKubernetes) {
-    return name !== deletePod.name;
-  }
-  const needsOwnProcess = ['power', 'disk', 'clock', 'upgrade'].includes(name) || pausesThread({ name, options });
-  const needsFreezer = name === 'pause' && options['method'] === 'freezer';
-  return !needsOwnProcess && !needsFreezer;
+/** Whether a fault can be injected on the run's platform. */
+export function fitsPlatform(spec: NemesisSpec, onKubernetes = false): boolean {
+  return !traitsOf(spec)[onKubernetes ? 'needsOwnContainer' : 'deletesPods'];
 }

@@ -2,11 +2,12 @@
 // often miss a node or the leader. Instead, a nemesis begins with the leader, cycles through its
 // targets, and prefers the nodes that it has hit least.
 
+import * as v from 'valibot';
 import { present } from '../base/assert.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, type Link, servingNodes, targetNodes } from '../cluster/cluster.ts';
-import type { ChooseTarget, FaultTarget, NemesisContext, NemesisOptions } from './nemesis.ts';
+import type { Fault, NemesisContext, NemesisOptions } from './nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from './options.ts';
 
 /** The possible targets of a fault: a number of nodes, or the leader. */
@@ -25,7 +26,7 @@ export const targetOption = {
  * UsageError for unknown or duplicate nodes.
  */
 export function parseNodesOption(options: NemesisOptions, nemesis: string, { nodes }: Pick<NemesisContext, 'nodes'>) {
-  const named = options.get('nodes')?.split('+');
+  const named = options['nodes']?.split('+');
   const unknown = named?.find((node, index) => !nodes.includes(node) || named.indexOf(node) !== index);
   if (unknown === undefined) {
     return named;
@@ -49,13 +50,6 @@ const aimedTargets = ['one', 'one', 'one', 'minority', 'majority'] as const;
  */
 export function randomTargetOption(random: Random): Readonly<Record<string, string>> {
   return randomChoiceOption(random, 'target', targets);
-}
-
-/** The nodes that a target such as `minority` currently resolves to. */
-export interface ChosenNodes {
-  readonly nodes: readonly string[];
-  /** Says why these nodes are not what the target asked for, such as `no leader found`. */
-  readonly note?: string;
 }
 
 const electionWaitMs = 3000;
@@ -145,96 +139,79 @@ export class TargetSelector<Choice extends string> {
   }
 }
 
-/** Chooses targets for a nemesis that affects nodes rather than links. */
-export class NodeTargets {
-  readonly #selector: TargetSelector<Target>;
-  readonly #random: Random;
-  readonly #nemesis: string;
-  readonly #named: readonly string[] | undefined;
-
-  /**
-   * Parses the `target` and `nodes` options. `allowed` lists the allowed values of `target`. Throws
-   * a UsageError if the options are invalid.
-   */
-  constructor(options: NemesisOptions, nemesis: string, context: NemesisContext, allowed: readonly Target[] = targets) {
-    const candidates = context.knownLeader === undefined ? defaultTargets : aimedTargets;
-    const defaults = candidates.filter((target) => allowed.includes(target));
-    const choices = allowedChoices(options, 'target', allowed, defaults);
-    this.#selector = new TargetSelector(choices, 'leader', context);
-    this.#random = context.random;
-    this.#nemesis = nemesis;
-    this.#named = parseNodesOption(options, nemesis, context);
-
-    if (this.#named !== undefined && options.has('target')) {
-      throw new UsageError('bad-nemesis', `nemesis ${nemesis}: target= and nodes= are mutually exclusive`, {
-        remedy: 'Remove one of them.',
-      });
-    }
-  }
-
-  /**
-   * Chooses the nodes for the next fault, normally preferring nodes that are running. If `first` is
-   * given, that node goes to the front of the candidates instead. No node is asked whether it is
-   * running in that case, because asking would delay the fault.
-   */
-  async choose(cluster: Cluster, first?: string): Promise<ChosenNodes & { readonly target: Target | 'named' }> {
-    if (this.#named !== undefined) {
-      return { target: 'named', nodes: this.#named };
-    }
-
-    const target = this.#selector.choices.next();
-    const nodes = targetNodes(cluster, this.#nemesis);
-    const shuffled = this.#selector.leastHitFirst(this.#random.shuffle(nodes));
-    const ordered = first === undefined ? await runningFirst(cluster, shuffled) : moveFirst(first, shuffled);
-    const chosen = await this.#resolve(target, ordered, cluster);
-    this.#selector.recordHits(chosen.nodes);
-    return { target, ...chosen };
-  }
-
-  async #resolve(target: Target, ordered: readonly string[], cluster: Cluster): Promise<ChosenNodes> {
-    const count = ordered.length;
-    switch (target) {
-      case 'one':
-        return { nodes: ordered.slice(0, 1) };
-      case 'minority':
-        return { nodes: ordered.slice(0, Math.max(1, Math.floor((count - 1) / 2))) };
-      case 'majority':
-        return { nodes: (await this.#selector.orderLeaderLast(ordered, cluster)).slice(0, Math.floor(count / 2) + 1) };
-      case 'all':
-        return { nodes: cluster.nodes.filter((node) => ordered.includes(node)) };
-      case 'leader': {
-        const { node, ...note } = await this.#selector.leaderOrFallback(present(ordered[0], 'a node'), cluster);
-        return { nodes: [node], ...note };
-      }
-    }
-  }
-}
-
-/** Returns a target chooser for a nemesis whose only options are `target` and `nodes`. */
-export function nodeTargetChooser(options: NemesisOptions, nemesis: string, context: NemesisContext): ChooseTarget {
-  const targets = new NodeTargets(options, nemesis, context);
-  return async (cluster, first) => ({ ...(await targets.choose(cluster, first)) });
+interface Limits {
+  /** The allowed values of `target`. */
+  readonly allowed?: readonly Target[];
+  /** Whether the fault is on a node's links, which a dependency need not claim to survive. */
+  readonly isOnLinks?: true;
 }
 
 /**
- * Extracts a fault's nodes from its recorded target. Throws a UsageError if they do not belong to
- * this cluster.
+ * Parses the options `target` and `nodes`, or throws a UsageError. Returns a function that chooses
+ * the nodes of the next fault, normally preferring those that are running. If `first` is given,
+ * that node goes to the front of the candidates instead. No node is then asked whether it is
+ * running, because asking would delay the fault.
  */
-export function targetedNodes({ nodes }: FaultTarget, cluster: Cluster): readonly string[] {
-  if (isNodeList(nodes, cluster) && nodes.length > 0) {
-    return nodes;
+export function nodeChooser(options: NemesisOptions, name: string, context: NemesisContext, limits?: Limits) {
+  const { allowed = targets, isOnLinks } = limits ?? {};
+  const candidates = context.knownLeader === undefined ? defaultTargets : aimedTargets;
+  const defaults = candidates.filter((target) => allowed.includes(target));
+  const selector = new TargetSelector(allowedChoices(options, 'target', allowed, defaults), 'leader', context);
+  const named = parseNodesOption(options, name, context);
+  if (named !== undefined && 'target' in options) {
+    throw new UsageError('bad-nemesis', `nemesis ${name}: target= and nodes= are mutually exclusive`, {
+      remedy: 'Remove one of them.',
+    });
   }
-  throw unknownNodesError(nodes, cluster);
+
+  return async (cluster: Cluster, first?: string) => {
+    if (named !== undefined) {
+      return { target: 'named', nodes: named };
+    }
+    const target = selector.choices.next();
+    const nodes = isOnLinks ? cluster.nodes : targetNodes(cluster, name);
+    const shuffled = selector.leastHitFirst(context.random.shuffle(nodes));
+    const ordered = first === undefined ? await runningFirst(cluster, shuffled) : moveFirst(first, shuffled);
+    const chosen = await resolve(target, ordered, selector, cluster);
+    selector.recordHits(chosen.nodes);
+    return { target, ...chosen };
+  };
 }
 
-export function isNodeList(nodes: unknown, cluster: Cluster): nodes is readonly string[] {
-  return Array.isArray(nodes) && nodes.every((node) => cluster.nodes.includes(node));
+async function resolve(target: Target, ordered: readonly string[], selector: TargetSelector<Target>, cluster: Cluster) {
+  const count = ordered.length;
+  switch (target) {
+    case 'one':
+      return { nodes: ordered.slice(0, 1) };
+    case 'minority':
+      return { nodes: ordered.slice(0, Math.max(1, Math.floor((count - 1) / 2))) };
+    case 'majority':
+      return { nodes: (await selector.orderLeaderLast(ordered, cluster)).slice(0, Math.floor(count / 2) + 1) };
+    case 'all':
+      return { nodes: cluster.nodes.filter((node) => ordered.includes(node)) };
+    case 'leader': {
+      const { node, ...note } = await selector.leaderOrFallback(present(ordered[0], 'a node'), cluster);
+      return { nodes: [node], ...note };
+    }
+  }
 }
 
-export function unknownNodesError(value: unknown, cluster: Cluster): UsageError {
-  return new UsageError('bad-plan', `fault target ${JSON.stringify(value)} does not match the nodes of this cluster`, {
-    remedy: `The cluster has ${cluster.nodes.join(', ')}. Replay with the same number of nodes as the original run.`,
-  });
+/** The schema of a node's name in a target. */
+export const nodeOf = (cluster: Cluster) => v.picklist(cluster.nodes);
+
+/** The schema of a list of at least `min` nodes in a target. */
+export function nodeList(cluster: Cluster, min = 1): v.GenericSchema<readonly string[]> {
+  return v.pipe(v.array(nodeOf(cluster)), v.minLength(min));
+}
+
+/** The schema of a target that has `nodes`, and these other fields. */
+export function onNodes<const Fields extends v.ObjectEntries>(cluster: Cluster, fields: Fields) {
+  return v.object({ nodes: nodeList(cluster), ...fields });
+}
+
+/** The fields of a fault that disables these nodes. */
+export function hitting(cluster: Cluster, hit: readonly string[]): Pick<Fault, 'leavesQuorum' | 'hit'> {
+  return { leavesQuorum: leavesQuorum(cluster, hit), hit };
 }
 
 export function moveFirst(first: string, nodes: readonly string[]): readonly string[] {

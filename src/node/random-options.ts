@@ -13,8 +13,6 @@ import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
 import { raftOptions, raftSettings, stateMachineOption } from './options.ts';
 import { type ApplicationKind, formatLimits, type Limits } from './program/settings.ts';
 
-type Nemeses = SwarmRunInfo['nemeses'];
-
 /**
  * Chooses random timeouts. The election timeout follows from the heartbeat interval, which the user
  * may have set. Runs with short faults get few heartbeats per timeout, because simulating
@@ -29,7 +27,7 @@ export function randomTiming(random: Random, options: SystemOptions, hasShortFau
 }
 
 export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOptions {
-  const { nemeses, operations, bug } = run;
+  const { operations, bug } = run;
   // Runs with a planted bug use the `memory` application, because the others may not include the
   // buggy code.
   const application = bug === null ? randomApplication(random.fork('application'), run) : 'memory';
@@ -40,7 +38,7 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
 
   // `snapshot-every` is always set. Every other option is set only if it differs from its default.
   const options: Record<string, string> = {
-    ...randomLeases(random.fork('leases'), nemeses),
+    ...randomLeases(random.fork('leases'), run),
     ...randomRequestTimeout(random.fork('request timeout'), run),
     'snapshot-every': String(snapshotEvery ?? 'never'),
   };
@@ -69,15 +67,15 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
  *   waiting when the cluster recovers.
  */
 function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions {
-  const { nemeses, options } = run;
+  const { traits, options } = run;
   const { timing, applyDelayMs, streamDelayMs } = raftSettings(options);
   const [minElectionMs] = timing.electionTimeoutMs;
   const isSlow = applyDelayMs > 0 || streamDelayMs > 0;
-  const silences = nemeses.filter(({ name }) => name === 'partition' || name === 'pause');
-  if (run.hasShortFaults && silences.length > 0 && !isSlow && random.integer(1, 2) === 1) {
+  const silences = traits.some(({ stopsBy }) => stopsBy === 'cut' || stopsBy === 'suspension');
+  if (run.hasShortFaults && silences && !isSlow && random.integer(1, 2) === 1) {
     return { 'request-timeout': `${2 * minElectionMs}ms` };
   }
-  return nemeses.some((nemesis) => 'at' in nemesis.options) ? { 'request-timeout': `${30 * minElectionMs}ms` } : {};
+  return traits.some(({ isOnce }) => isOnce) ? { 'request-timeout': `${30 * minElectionMs}ms` } : {};
 }
 
 /**
@@ -87,7 +85,7 @@ function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions 
  * nodes.
  */
 function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
-  const { nemeses, options } = run;
+  const { traits, options } = run;
   const { application: given, applyDelayMs, streamDelayMs } = raftSettings(options);
   // Keep an application that the scenario or the user has chosen, because `randomLimits` must know
   // which application will really run.
@@ -99,7 +97,7 @@ function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
   const candidates = weightedApplications.filter((application) =>
     application === 'store' ? applyDelayMs + streamDelayMs === 0 : application !== 'deliveries' || !needsStateMachine,
   );
-  const stressesDisk = run.hasShortFaults || nemeses.some(({ name }) => name === 'disk');
+  const stressesDisk = run.hasShortFaults || traits.some(({ impairsDisks }) => impairsDisks);
   return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(candidates);
 }
 
@@ -131,7 +129,7 @@ const paddingLimits = [
  */
 function randomPaddingBytes(random: Random, messages: number, run: SwarmRunInfo): number {
   const maxSizes = paddingLimits.filter(({ maxMessages }) => messages <= maxMessages).map(({ bytes }) => bytes);
-  const causesTornWrites = run.nemeses.some(({ options }) => 'call' in options);
+  const causesTornWrites = run.traits.some(({ hasCrashPoints }) => hasCrashPoints);
   const isPadded = random.integer(1, 3) === 1 || causesTornWrites;
   return isPadded ? random.pick(run.hasShortFaults ? [1500, 1500, 5000] : maxSizes) : 0;
 }
@@ -141,8 +139,8 @@ function randomPaddingBytes(random: Random, messages: number, run: SwarmRunInfo)
  * Leases require clocks that run at nearly the same rate, so they are disabled if a nemesis changes
  * the clocks.
  */
-function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
-  const isDrifting = nemeses.some(({ name }) => name === 'clock');
+function randomLeases(random: Random, { traits }: SwarmRunInfo): SystemOptions {
+  const isDrifting = traits.some(({ skewsClocks }) => skewsClocks);
   return !isDrifting && random.integer(1, 2) === 1 ? { 'lease-clock-drift': '0.1' } : {};
 }
 

@@ -4,6 +4,7 @@
 
 import { isTexts } from '../base/value-checks.ts';
 import type { Dependency, SystemDefinition } from './definition.ts';
+import type { FaultTraits } from './fault-traits.ts';
 import { existingNodesOf } from './image.ts';
 
 /**
@@ -23,7 +24,7 @@ export interface ServerRequest {
   /** The name of the dependency. */
   readonly name: string;
   /** The run's nemeses that name the dependency in their option `nodes`. */
-  readonly faults: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
+  readonly faults: readonly FaultTraits[];
   /**
    * The kind that the original run used, in a replay or while shrinking. No other kind may be
    * returned then.

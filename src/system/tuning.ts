@@ -1,5 +1,6 @@
 import type { Range } from '../base/duration.ts';
 import type { Random } from '../base/random.ts';
+import type { FaultTraits } from './fault-traits.ts';
 
 /** The values of a system's options, by name. */
 export type SystemOptions = Readonly<Record<string, string>>;
@@ -99,6 +100,8 @@ export interface SwarmRunInfo {
   readonly bug: string | null;
   readonly workload: string;
   readonly nemeses: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
+  /** @internal */
+  readonly traits: readonly FaultTraits[];
   /** The system's options so far: its timing, and those that the user or the scenario has set. */
   readonly options: SystemOptions;
   readonly operations: number;

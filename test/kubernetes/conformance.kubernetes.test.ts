@@ -15,7 +15,7 @@ clusterConformance('Kubernetes', () => {
   const environment = { ...process.env, RAFT_CHAOS_CLIENT_ADDRESSES: 'loopback' };
   const cluster = new KubernetesCluster(
     { runId: newRunId(), nodes: ['n1', 'n2', 'n3', 'n4', 'n5'], seed: 11 },
-    { system: raft, log, environment, target: namespace.target, podFaultsEnabled: true },
+    { system: raft, log, environment, target: namespace.target, podNemesis: 'delete-pod' },
   );
   const crash = async (node: string) =>
     signalContainer(await namespace.admin.json(['get', 'pod', podOfNode(cluster.plan.id, node).pod]), 'SIGKILL');

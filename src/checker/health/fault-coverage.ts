@@ -3,7 +3,6 @@
 
 import { formatList } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { ownValue } from '../../base/value-checks.ts';
 import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
@@ -12,15 +11,6 @@ import { type FaultRecord, toWarnings, type Warning } from '../verdict.ts';
 import { actionWarnings } from './actions.ts';
 import { finalRestartIndex } from './final-restart.ts';
 import { affectedNodes } from './timeline.ts';
-
-/** The phrase that describes each fault kind's effect on a node. Other kinds use `hit by NAME`. */
-const faultVerbs: Readonly<Record<string, string>> = {
-  partition: 'cut off',
-  pause: 'paused',
-  kill: 'killed',
-  'delete-pod': 'deleted',
-  membership: 'removed or demoted',
-};
 
 /** The longest pause between two polls of a node's role, and how long a poll may take. */
 export const rolePollMs = 500;
@@ -41,13 +31,15 @@ export function recordedConnections(history: readonly Operation[]): readonly Nod
 /**
  * Describes the gaps in a run's fault coverage: fault kinds that never took effect, leaders and
  * nodes that were never hit by an effective fault of a given kind, and links that no fault could
- * cut. `nemeses` lists the requested fault kinds.
+ * cut. `nemeses` lists the requested fault kinds. `kinds` has the words for what some of them do
+ * to a node, such as `paused`.
  */
 export function coverageWarnings(
   nemeses: readonly string[],
   nodes: readonly string[],
   faults: readonly FaultRecord[],
   history: readonly Operation[],
+  kinds: readonly { readonly name: string; readonly participle?: string }[],
 ): Warning[] {
   const leaderships = findLeaderships(history);
   // A fault's `leader` is undefined if the nemesis did not look for one, and null if it found none.
@@ -56,8 +48,9 @@ export function coverageWarnings(
   const byKind = [...new Set(nemeses)].flatMap((nemesis) => {
     const injected = faults.filter((fault) => fault.nemesis === nemesis);
     const effective = injected.filter((fault) => fault.effective);
+    const participle = kinds.find(({ name }) => name === nemesis)?.participle ?? `hit by ${nemesis}`;
     return effective.length > 0
-      ? toWarnings('missed-target', missedTargets(nodes, effective, isLeaderKnown ? leaderships : null))
+      ? toWarnings('missed-target', missedTargets(nodes, effective, isLeaderKnown ? leaderships : null, participle))
       : toWarnings('coverage', [`no ${nemesis} fault ${injected.length > 0 ? 'took effect' : 'was injected'}`]);
   });
 
@@ -76,6 +69,7 @@ function missedTargets(
   nodes: readonly string[],
   ofKind: readonly FaultRecord[],
   leaderships: readonly Leadership[] | null,
+  participle: string,
 ): string[] {
   // `hub` is set for a partial partition, such as a bridge or a ring. It cuts off no group
   // completely, so every node that lost a link counts as hit.
@@ -89,9 +83,7 @@ function missedTargets(
   if (hit.size === 0 || missed.length === 0) {
     return [];
   }
-  const { nemesis } = faults[0]!;
-  const effect = ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`;
-  return [`${formatList(missed)} ${missed.length === 1 ? 'was' : 'were'} never ${effect}`];
+  return [`${formatList(missed)} ${missed.length === 1 ? 'was' : 'were'} never ${participle}`];
 }
 
 /**

@@ -27,10 +27,10 @@ export interface KubernetesOptions extends ContainerOptions {
   /** The kubectl context and the namespace, as `CONTEXT/NAMESPACE`. */
   readonly target: string;
   /**
-   * Whether pods may be deleted. Off by default, because it needs more permissions, and a
+   * The nemesis that deletes pods, if the run has one. That needs more permissions, and a
    * Kubernetes controller that recreates the pods.
    */
-  readonly podFaultsEnabled?: boolean;
+  readonly podNemesis?: string | undefined;
 }
 
 interface KubernetesPod extends Pod {
@@ -67,6 +67,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly skippedFaults = [];
   readonly pods: PodFaults | null;
   readonly #target: string;
+  readonly #podNemesis: string | undefined;
   readonly #kubectl: Kubectl;
   readonly #watch: PodWatch;
   /** The user's pods that are tested, or null if the harness deploys its own. */
@@ -78,7 +79,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
 
   constructor(options: ClusterOptions, kubernetesOptions: KubernetesOptions) {
     super(options, kubernetesOptions);
-    const { target, system, podFaultsEnabled = false } = kubernetesOptions;
+    const { target, system, podNemesis } = kubernetesOptions;
     this.#target = target;
     this.#kubectl = new Kubectl(target);
     this.#watch = new PodWatch(this.#kubectl);
@@ -87,7 +88,8 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
       delete: async (node) => this.getPod(node).process.delete(),
       describe: (node) => describePod(this.#objectOf(node)),
     };
-    this.pods = podFaultsEnabled ? faults : null;
+    this.pods = podNemesis === undefined ? null : faults;
+    this.#podNemesis = podNemesis;
   }
 
   get hosts(): Cluster['hosts'] {
@@ -175,11 +177,11 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     // This throws if faults cannot be confined to the container.
     targetContainer(pod, this.#existing?.containerName);
 
-    const mayBeDeleted = this.pods !== null && targetNodes(this, 'delete-pod').includes(name);
-    if (!mayBeDeleted || keepsName(pod)) {
+    const nemesis = this.#podNemesis;
+    if (nemesis === undefined || !targetNodes(this, nemesis).includes(name) || keepsName(pod)) {
       return;
     }
-    throw new UsageError('bad-nemesis', `nemesis delete-pod: nothing would create a pod named ${name} again`, {
+    throw new UsageError('bad-nemesis', `nemesis ${nemesis}: nothing would create a pod named ${name} again`, {
       remedy: 'Run it in a StatefulSet, or omit the nemesis.',
     });
   }

@@ -3,7 +3,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
-import { mayChangeMembers, mayWipeNodes } from '../../nemesis/spec.ts';
+import { isModule, traitsOf } from '../../nemesis/spec.ts';
 import type { SystemObserver } from '../../system/observer.ts';
 import { traceObserverOf } from '../spec/definitions.ts';
 import { MergedTraces, type TracedRun, type TraceSource } from '../store/merged-traces.ts';
@@ -132,13 +132,11 @@ export function simulatedTraceCheck({ inspector, system }: Cluster, run: Recorde
 
 /** The nodes of a run, and what its nemeses may do to them. */
 function clusterFactsOf({ nodes, nemeses }: TracedRun['options']) {
-  return {
-    nodes,
-    mayChangeMembers: nemeses.some(mayChangeMembers),
-    // A membership fault erases a node's data only if the system defines `removeMember`. A system
-    // with traces is not allowed to define it.
-    mayWipeNodes: nemeses.some((spec) => mayWipeNodes(spec, { hasRemoveMember: false })),
-  };
+  // A user-defined nemesis may do anything. A change of members erases a node's data only if the
+  // system defines `removeMember`, which a system with traces must not.
+  const mayWipeNodes = nemeses.some(({ name }) => isModule(name));
+  const mayChangeMembers = mayWipeNodes || nemeses.some((spec) => traitsOf(spec).changesMembers);
+  return { nodes, mayChangeMembers, mayWipeNodes };
 }
 
 /**

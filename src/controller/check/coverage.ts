@@ -15,10 +15,9 @@ import { isRoleStep } from '../../history/episode.ts';
 import { eventsOf, findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import { plannedCases } from '../../nemesis/hard-cases/cases.ts';
 import { isFaultStep } from '../../nemesis/player/fault-steps.ts';
-import { formatNemeses, isModule } from '../../nemesis/spec.ts';
+import { formatNemeses, isModule, namedCases, nemesisKinds, traitsOf } from '../../nemesis/spec.ts';
 import { injectsFaults } from '../scenarios/unavailable-faults.ts';
 import { isShrunk, machinesOf, type RunSpec } from '../spec/run-spec.ts';
 
@@ -51,7 +50,7 @@ export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machi
       const expected = isRandom ? injected : [...requested, ...injected];
       return [
         ...toWarnings('coverage', [...unusedNemesisWarnings(spec), ...sentences]),
-        ...coverageWarnings(expected, machinesOf(spec), faults, history),
+        ...coverageWarnings(expected, machinesOf(spec), faults, history, nemesisKinds),
       ];
     },
     notTried: () => notTried(history, spec.finalRestart).map(({ line }) => line),
@@ -161,7 +160,7 @@ function describeMissingFaults(
     const hasFailed = eventsOf(history, 'not-tried').some(({ value }) => value.some(isEarlyEnd));
     return `the run ended before its first episode did${hasFailed ? '' : '; omit --time-limit, or raise it'}`;
   }
-  const named = nemeses.flatMap(({ name, options }) => (isModule(name) ? [] : (options['case']?.split('+') ?? [])));
+  const named = nemeses.flatMap(namedCases);
   const results = eventsOf(history, 'episode').map(({ value }) => value.hardCase);
   const unplayed = named.filter((name) => !results.some((result) => result?.name === name && !result.isOutOfTime));
   if (unplayed.length > 0) {
@@ -175,7 +174,7 @@ function describeMissingFaults(
   }
   // A strike is injected when the node reaches a breakpoint, such as a certain file operation or
   // log line.
-  const needsStrike = nemeses.some(({ name, options }) => name === action.name && demandsStrikes(options));
+  const needsStrike = nemeses.some((spec) => traitsOf(spec).demandsStrikes);
   return needsStrike && !faults.some((fault) => fault.action?.reached)
     ? 'no fault was injected during an action, because no breakpoint was reached'
     : null;

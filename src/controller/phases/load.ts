@@ -6,7 +6,6 @@ import { cancellableSleep, deadlineAfter, sleep } from '../../base/ports/clock.t
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { earlyEnds } from '../../history/early-end.ts';
 import { recordEvent } from '../../history/events.ts';
-import { lendsFaults } from '../../nemesis/hard-cases/cases.ts';
 import { Countdown } from '../../nemesis/player/countdown.ts';
 import { Player } from '../../nemesis/player/player.ts';
 import type { PlayerDeps } from '../../nemesis/ports.ts';
@@ -114,7 +113,6 @@ function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
     service: system.failoverMs === null ? undefined : successes.forFailover(cluster.clock, system.failoverMs),
     hasLinearizableReads: hasLinearizableReads(options),
     mayKillAll: source === 'random' || options.finalRestart === 'all',
-    mayKill: lendsFaults(options.nemeses, 'kill'),
     staysStuck: (isCaughtUp) => staysStuck(run, isCaughtUp),
     grace: (durationMs) => grace.sleep(run.crashes.isClusterDead && run.isDecided ? 0 : durationMs),
   };

@@ -10,11 +10,10 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { ClusterMetadata } from '../../cluster/cluster.ts';
 import { crashedAtStart } from '../../cluster/startup.ts';
 import { beginEvent, endEvent, eventsOf, recordEvent } from '../../history/events.ts';
-import { formatNemesis, isInjectable, mayWipeNodes } from '../../nemesis/spec.ts';
+import { formatNemesis, isInjectable, keepsData } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { workersOf } from '../../system/dependencies.ts';
 import { observerHooksOf } from '../../system/observer.ts';
-import { maySurvive } from '../../system/scenarios.ts';
 import { interruptedError } from '../harness-failure.ts';
 import { rulesOf } from '../kinds.ts';
 import { watchRoles, watchTriggers } from '../monitors/role-monitor.ts';
@@ -168,10 +167,8 @@ export function startMonitors(run: Run): void {
  */
 function createStatusRules(run: Run): StatusRules {
   const { system, nemeses } = run.options;
-  const hasRemoveMember = run.cluster.system.actions?.removeMember !== undefined;
-  const mayWipe = nemeses.some((spec) => mayWipeNodes(spec, { hasRemoveMember }));
-  const keepsData = maySurvive(run.cluster.system, system.options, 'kill') && !mayWipe;
-  const keepsTerms = () => keepsData && run.damagedNodes.size === 0;
+  const isDurable = keepsData(run.cluster.system, system.options, nemeses);
+  const keepsTerms = () => isDurable && run.damagedNodes.size === 0;
   return new StatusRules((violation) => recordViolation(run, violation), keepsTerms);
 }
 

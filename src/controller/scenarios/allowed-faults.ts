@@ -4,22 +4,19 @@
 // it gets default claims.
 
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
-import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import {
-  damagesFiles,
   fitsClusterSize,
   fitsPlatform,
-  getNemesisKind,
   nemesisKinds,
   nemesisSpec,
   parseNemesis,
+  traitsOf,
 } from '../../nemesis/spec.ts';
 import { hasTiming } from '../../nemesis/timing.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { upgradeImageOf } from '../../system/image.ts';
-import { observerHooksOf } from '../../system/observer.ts';
 import { listedFaults } from '../../system/scenarios.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import {
@@ -46,8 +43,8 @@ export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] 
     return Object.keys(spec.options).length === 0 && claims.length > 0 ? claims : [spec];
   });
   // A system that survives damaged files and other faults need not survive both at once.
-  const undamaged = claimed.every(damagesFiles) ? claimed : claimed.filter((spec) => !damagesFiles(spec));
-  const fitting = (named ?? undamaged).filter((spec) => fitsCluster(context, spec));
+  const undamaged = claimed.filter((spec) => !traitsOf(spec).damagesFiles);
+  const fitting = (named ?? (undamaged.length > 0 ? undamaged : claimed)).filter((spec) => fitsCluster(context, spec));
   // A swarm picks omitted options at random, so set `shape` if `wipe` is the only possible value.
   return fitting.map((spec) =>
     isRandomized && onlyWipes(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
@@ -81,7 +78,7 @@ function withActions(claimed: readonly NemesisSpec[], { system }: SystemConfig):
 /** Returns the allowed faults that damage files, such as `disk:files=*.wal`. */
 export function allowedDamage(context: ScenarioContext): readonly NemesisSpec[] {
   const specs = context.given.nemeses === undefined ? claimedFaults(context) : allowedFaults(context);
-  return specs.filter((spec) => damagesFiles(spec) && !hasTiming(spec) && fitsCluster(context, spec));
+  return specs.filter((spec) => traitsOf(spec).damagesFiles && !hasTiming(spec) && fitsCluster(context, spec));
 }
 
 /** Returns the allowed `action` nemeses that have no schedule, such as `action:name=compact`. */
@@ -113,14 +110,14 @@ export function mayUse(nemesis: string): Need {
 
 /** Whether a scenario may use `pause:method=thread`, and choose all other options freely. */
 export function allowsThreadPauses(context: ScenarioContext): boolean {
-  const isUnrestricted = (spec: NemesisSpec) => pausesThread(spec) && Object.keys(spec.options).length === 1;
+  const isUnrestricted = (spec: NemesisSpec) => traitsOf(spec).holdsThread && Object.keys(spec.options).length === 1;
   return allows(context, 'pause') || allowedFaults(context).some(isUnrestricted);
 }
 
 /** Whether the cluster's platform and size make a fault possible. */
 export function fitsCluster(config: SystemConfig, spec: NemesisSpec): boolean {
   // These faults destroy a node's data, so the remaining nodes must form a majority.
-  if (config.nodeCount < 3 && (onlyWipes(config, spec) || damagesFiles(spec))) {
+  if (config.nodeCount < 3 && (onlyWipes(config, spec) || traitsOf(spec).damagesFiles)) {
     return false;
   }
   return fitsPlatform(spec, config.onKubernetes) && fitsClusterSize(spec, machineCountOf(config));
@@ -136,7 +133,7 @@ export function survivesFullRestart(
   chosen: readonly NemesisSpec[] | undefined,
 ): boolean {
   const claimed = listedFaults(system, options)?.map(parseNemesis) ?? chosen ?? defaultTolerated.map(parseNemesis);
-  return claimed.some((spec) => (spec.name === 'kill' || spec.name === 'power') && mayCrashAll(spec));
+  return claimed.some((spec) => isCrash(spec) && mayCrashAll(spec));
 }
 
 /**
@@ -178,22 +175,16 @@ function portableFaults(system: SystemDefinition, options: SystemOptions): reado
 
 /**
  * The faults that a swarm draws from: those in `survives`, or by default all that the system
- * supports. Since many programs store nothing, the default has `disk` only if the system's observer
- * knows how to corrupt a node's data.
+ * supports.
  */
 function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const listed = listedFaults(system, options);
-  const supported = nemesisKinds
-    .filter(({ missingField }) => !missingField?.(system, options))
-    .map(({ name }) => name)
-    .filter((name) => getNemesisKind(name).randomOptions !== undefined);
+  const supported = nemesisKinds.filter((kind) => kind.randomOptions && !kind.missingField?.(system, options));
   if (listed !== undefined) {
-    return listed.map(parseNemesis).filter((spec) => supported.includes(spec.name) && !pausesThread(spec));
+    const names = supported.map(({ name }) => name);
+    return listed.map(parseNemesis).filter((spec) => names.includes(spec.name) && !traitsOf(spec).holdsThread);
   }
-  return supported
-    .filter((name) => getNemesisKind(name).isSwarmDefault?.(system) ?? true)
-    .filter((name) => name !== 'disk' || observerHooksOf(system).corruption !== undefined)
-    .map((name) => nemesisSpec(name));
+  return supported.filter((kind) => kind.isSwarmDefault?.(system) ?? true).map(({ name }) => nemesisSpec(name));
 }
 
 /** Returns a copy of a nemesis spec with these options added or overridden. */
@@ -206,9 +197,11 @@ export function withNemesisOptions(spec: NemesisSpec, options: Readonly<Record<s
  * may keep its data only in memory. Such crashes must not overlap: they would hit one node after
  * another, with no time to catch up, and so erase every copy of the data.
  */
-export function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boolean {
-  return (name === 'kill' || name === 'power') && target !== 'all';
+export function isLimitedCrash(spec: NemesisSpec): boolean {
+  return isCrash(spec) && (spec.options['target'] ?? 'all') !== 'all';
 }
+
+const isCrash = (spec: NemesisSpec) => ['crash', 'shutdown'].includes(traitsOf(spec).stopsBy ?? '');
 
 /**
  * By default, the `action` nemesis interrupts its action with a fault, at a moment that the options

@@ -11,7 +11,7 @@ import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { seededRandom } from '../../base/random.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { MissingFeature } from '../../cluster/features.ts';
-import { formatNemesis, isModule, parseNemesis } from '../../nemesis/spec.ts';
+import { formatNemesis, namedCases, parseNemesis } from '../../nemesis/spec.ts';
 import { hasTiming } from '../../nemesis/timing.ts';
 import { kindOf } from '../../system/kind.ts';
 import { type Plan, type Scenario, type ScenarioContext, unmetNeedOf } from './scenario.ts';
@@ -52,7 +52,7 @@ export function whyNot(scenario: Scenario, context: ScenarioContext): string | u
 }
 
 function impliedScenario({ given: { nemeses = [] } }: ScenarioContext) {
-  const withCase = nemeses.find(({ name, options }) => 'case' in options && !isModule(name));
+  const withCase = nemeses.find((spec) => namedCases(spec).length > 0);
   const spec = withCase ?? nemeses.find(hasTiming);
   return spec && { spec, scenario: withCase ? hardCasesScenario : timed };
 }

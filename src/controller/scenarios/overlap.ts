@@ -7,7 +7,7 @@
 import type { Range } from '../../base/duration.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { assumedUnitMs } from '../../nemesis/sources/overlap.ts';
-import { damagesFiles, isModule, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { isModule, nemesisSpec, parseNemesis, traitsOf } from '../../nemesis/spec.ts';
 import { hasTiming } from '../../nemesis/timing.ts';
 import { allowedFaults, allows, isLimitedCrash, mayUse, plainActions, withNemesisOptions } from './allowed-faults.ts';
 import {
@@ -217,7 +217,8 @@ export function overlapPlan(run: ScenarioRun, faults: readonly NemesisSpec[]): P
   const isTimed = faults.some(hasStartTimes);
   // So light a load rarely makes a node take a snapshot by itself.
   const addsActions = faults.every(({ name }) => name !== 'action') && random.fork('actions').integer(1, 4) > 1;
-  const actions = addsActions && !faults.some(damagesFiles) && !isTimed ? plainActions(run) : [];
+  const actions =
+    addsActions && !faults.some((spec) => traitsOf(spec).damagesFiles) && !isTimed ? plainActions(run) : [];
   const nemeses = [...faults, ...actions].map((spec) => {
     const drawn = Object.keys(spec.options).length > 0 ? {} : random.pick(variants[spec.name] ?? [{}]);
     return withNemesisOptions(spec, drawn);

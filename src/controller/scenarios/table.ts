@@ -5,10 +5,9 @@
 // A weight is a share of the runs, not of the CPU time. After changing one, run `npm run mutants`.
 
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
-import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import { casesOf } from '../../nemesis/hard-cases/cases.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
-import { getNemesisKind } from '../../nemesis/spec.ts';
+import { getNemesisKind, traitsOf } from '../../nemesis/spec.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import type { SystemKind } from '../../system/kind.ts';
 import { commonRules, rulesOf } from '../kinds.ts';
@@ -51,7 +50,7 @@ export const standard: Scenario = {
     const allowed = allowedFaults(run);
     // Unless they are asked for, omit thread pauses, which conflict with other faults.
     const isDefault = (spec: NemesisSpec) =>
-      (!pausesThread(spec) || allowed.every(pausesThread)) &&
+      (!traitsOf(spec).holdsThread || allowed.every((other) => traitsOf(other).holdsThread)) &&
       (controlsHardware || !getNemesisKind(spec.name).needsSimulator);
     const faults = run.given.nemeses === undefined ? allowed.filter(isDefault) : allowed;
     const first = commonRules.firstOptionalOutage(run);

@@ -4,10 +4,10 @@
 
 import { formatList } from '../../base/format.ts';
 import type { Feature, MissingFeature } from '../../cluster/features.ts';
-import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
+import { action } from '../../nemesis/faults/action.ts';
 import type { NemesisSpec, UserNemeses } from '../../nemesis/nemesis.ts';
 import { stepsOf } from '../../nemesis/player/fault-steps.ts';
-import { getNemesisKind, isModule, nemesisSpec } from '../../nemesis/spec.ts';
+import { getNemesisKind, isModule, nemesisSpec, traitsOf } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -48,7 +48,7 @@ export function availableFaults(
     if (!missing.some(({ feature }) => featuresOf(spec, system).includes(feature))) {
       return spec;
     }
-    const canRunPlain = spec.name === action.name && !demandsStrikes(spec.options);
+    const canRunPlain = spec.name === action.name && !traitsOf(spec).demandsStrikes;
     return canRunPlain ? nemesisSpec(spec.name, { ...spec.options, fault: 'none' }) : [];
   });
 }

@@ -15,7 +15,6 @@ import { withDependencyFaults } from './scenarios/dependency-faults.ts';
 import { drawLongOutage, drawOutage } from './scenarios/grammar.ts';
 import { firstOptionalOutage } from './scenarios/plans.ts';
 import { randomScenario, scenarios } from './scenarios/table.ts';
-import { validateNemesis } from './validate-nemesis.ts';
 
 export const services = {
   /**
@@ -27,7 +26,6 @@ export const services = {
     drawLongOutage,
     withDependencyFaults,
     firstOptionalOutage,
-    validateNemesis,
     awaitPendingWork,
     hangTimeoutMsOf,
     checkHangs,

@@ -8,6 +8,7 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import type { NamedPlan } from '../../controller/scenarios/choice.ts';
 import { plainOptions } from '../../controller/spec/run-options.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { traitsOf } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
@@ -105,6 +106,7 @@ function drawForCluster(request: RunRequest, context: ScenarioContext, plan: Pla
     bug: bug?.name ?? null,
     workload: workload.name,
     nemeses,
+    traits: nemeses.map(traitsOf),
     options,
     hasShortFaults: plan.source === 'random' || plan.source === 'overlap',
     operations: plan.episodes === undefined ? (drawnRate * timeLimitMs) / 1000 : plan.episodes * operationsPerEpisode,

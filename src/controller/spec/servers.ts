@@ -1,5 +1,6 @@
 import { refuseOnWindows } from '../../base/real/platform.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
+import { traitsOf } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
@@ -25,7 +26,7 @@ export function chooseServers(
   }
 
   const servers = [...dependenciesOf(system)].flatMap(([name, { chooseServer }]) => {
-    const faults = nemeses.filter(({ options }) => options['nodes']?.split('+').includes(name));
+    const faults = nemeses.map(traitsOf).filter(({ nodes }) => nodes?.includes(name));
     return chooseServer === undefined
       ? []
       : [[name, chooseServer({ name, faults, recorded: recorded[name] })] as const];

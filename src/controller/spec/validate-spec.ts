@@ -1,27 +1,23 @@
 // The checks that a complete spec must pass before anything starts, whether it is new or replayed.
 
 import { UsageError } from '../../base/errors.ts';
-import { formatPairs } from '../../base/options.ts';
+import { formatList } from '../../base/format.ts';
 import { seededRandom } from '../../base/random.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { Episode, EpisodeStep, FaultStepKind } from '../../history/episode.ts';
-import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import { casesOf, lendsFaults, plannedCases } from '../../nemesis/hard-cases/cases.ts';
-import type { NemesisKind, NemesisSpec } from '../../nemesis/nemesis.ts';
-import { parseChoice } from '../../nemesis/options.ts';
+import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { isFaultStep, stepsOf } from '../../nemesis/player/fault-steps.ts';
-import { createNemesis, damagesFiles, formatNemesis, getNemesisKind, isModule } from '../../nemesis/spec.ts';
-import { nodeActionsOf } from '../../system/actions.ts';
+import { createNemesis, formatNemesis, getNemesisKind, namedCases, traitsOf } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { clientPrograms } from '../../system/client-program.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { existingNodesOf } from '../../system/image.ts';
 import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../../workload/workloads.ts';
-import { commonRules } from '../kinds.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
 import { machinesOf, maxLoadMs, type RunSpec } from './run-spec.ts';
-import { requireDisposableData, validateDataFault } from './validate-data-faults.ts';
 
 /**
  * Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing
@@ -72,29 +68,26 @@ export function validateNemeses(spec: RunSpec, definitions: Definitions): void {
   // nemeses are validated again once the pods have started.
   const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
+  const run = { ...capabilitiesOf(spec), system, label, nodes: spec.nodes, nemeses: spec.nemeses.map(traitsOf) };
 
   for (const nemesis of spec.nemeses) {
     // Creating a nemesis validates its options. Planned episodes have their own times.
     createNemesis(nemesis, context, spec.plannedEpisodes ? undefined : maxLoadMs(spec));
     requireCaseNemeses(nemesis, spec);
-    requireSimulator(nemesis, spec, system);
-    requireLoneRollback(nemesis, spec);
-    requireOptionalTargets(nemesis, spec);
-    validateThreadPause(nemesis, spec);
 
-    // Some nemeses need something of the system.
-    const kind = getNemesisKind(nemesis.name, userNemeses);
-    const { name } = kind;
-    commonRules.validateNemesis(nemesis, system, label);
-    if (kind.needsSimulator && !capabilitiesOf(spec).controlsHardware) {
-      const remedy = `Omit it.${suggestBackend('sim', system)}`;
-      throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
+    const { name, needsSimulator, missingField, validate } = getNemesisKind(nemesis.name, userNemeses);
+    const { simulatedOption: option } = traitsOf(nemesis);
+    if ((needsSimulator || option) && !run.controlsHardware) {
+      const message = `--nemesis ${option ? `${name}:${option}` : name} requires --backend sim`;
+      const remedy = `Omit ${option ?? 'it'}.${suggestBackend('sim', system)}`;
+      throw new UsageError('wrong-backend', message, { remedy });
     }
-    requireFields(spec, system, kind);
-    validateDataFault(nemesis, spec, system);
-    if (name === 'action' && 'name' in nemesis.options) {
-      parseChoice(nemesis.options['name'], [...nodeActionsOf(system).keys()], 'action');
+    const field = missingField?.(system, spec.system.options);
+    if (field) {
+      const remedy = "Add it to the system's module, or omit the nemesis.";
+      throw usageError(`${label} has no ${field}, which --nemesis ${name} needs`, remedy);
     }
+    validate?.(nemesis, run);
   }
 }
 
@@ -135,7 +128,7 @@ function validatePlannedEpisodes(spec: RunSpec, system: SystemDefinition, { user
 
 /** Throws a UsageError if `case=` names a case that the run's other nemeses do not allow. */
 function requireCaseNemeses(nemesis: NemesisSpec, { nemeses }: RunSpec): void {
-  if (!('case' in nemesis.options) || isModule(nemesis.name)) {
+  if (namedCases(nemesis).length === 0) {
     return;
   }
   const unfit = nemeses.find((other) => casesOf(other).length === 0);
@@ -153,75 +146,18 @@ function requireCaseNemeses(nemesis: NemesisSpec, { nemeses }: RunSpec): void {
   }
 }
 
-/** Throws a UsageError if a real cluster is given an option that only the simulator can honor. */
-function requireSimulator({ name, options }: NemesisSpec, spec: RunSpec, system: SystemDefinition): void {
-  // A disk fault that targets particular files (`files=`) also works in containers.
-  const simulated = damagesFiles({ name, options }) ? [] : ['power:call=tear', 'disk:fault=rollback'];
-  const option = formatPairs(options).find((pair) => simulated.includes(`${name}:${pair}`));
-  if (option !== undefined && !capabilitiesOf(spec).controlsHardware) {
-    const remedy = `Omit ${option}.${suggestBackend('sim', system)}`;
-    throw new UsageError('wrong-backend', `--nemesis ${name}:${option} requires --backend sim`, { remedy });
-  }
-}
-
-function validateThreadPause(nemesis: NemesisSpec, { backend, nemeses }: RunSpec): void {
-  if (!pausesThread(nemesis)) {
-    return;
-  }
-  if (!capabilitiesOf({ backend }).runsProcesses) {
-    throw new UsageError('wrong-backend', '--nemesis pause:method=thread requires --backend docker', {
-      remedy: 'Use that backend, or omit method=thread. Simulated nodes have no threads.',
+/**
+ * Throws a UsageError if the run would use nodes that the harness has not created, without the
+ * user's word that their data may be lost. A run without faults writes to them too.
+ */
+function requireDisposableData(spec: RunSpec, system: SystemDefinition): void {
+  const existing = existingNodesOf(system);
+  if (existing !== null && !existing.isDisposable && capabilitiesOf(spec).runsProcesses) {
+    const message = `a run may destroy the data of ${formatList(existing.names)} in ${existing.group}, including their volumes and host folders`;
+    throw new UsageError('not-disposable', message, {
+      remedy:
+        "If that data may be lost, set `disposable: true` in the system's `image`. Otherwise test a copy. Nothing was changed.",
     });
-  }
-
-  // A thread is paused by holding it in a system call, and meanwhile the kernel cannot suspend its
-  // process. So reject nemeses that suspend processes: `pause`, `clock`, and `action` if it may
-  // interrupt an action with a pause.
-  const stopsProcess = ({ name, options }: NemesisSpec): boolean =>
-    name === 'action' ? (options['fault'] ?? 'pause') === 'pause' : name === 'pause' || name === 'clock';
-  const rival = nemeses.find((other) => stopsProcess(other) && !pausesThread(other));
-  if (rival !== undefined) {
-    throw usageError(
-      `--nemesis pause:method=thread cannot run with ${rival.name}, which suspends whole processes`,
-      'Give each a run of its own with --nemesis.',
-    );
-  }
-}
-
-/** Rolling back a whole disk loses synced writes, so it must be the only fault of its run. */
-function requireLoneRollback({ name, options }: NemesisSpec, { nemeses }: RunSpec): void {
-  const isWholeDisk = name === 'disk' && !('files' in options);
-  if (isWholeDisk && options['fault'] === 'rollback' && (nemeses.length > 1 || !('at' in options))) {
-    const message =
-      '--nemesis disk:fault=rollback must be the only fault of its run, or a correct system may lose data';
-    throw usageError(message, 'Give it a time with at=, and omit other nemeses.');
-  }
-}
-
-function requireOptionalTargets({ name, options }: NemesisSpec, { system }: RunSpec): void {
-  const isOptional = (node: string) => system.optionalDependencies.includes(node);
-  if (name === 'kill' && options['data'] === 'erase' && !options['nodes']?.split('+').every(isOptional)) {
-    throw usageError(
-      '--nemesis kill:data=erase applies only to optional dependencies',
-      'Name them with nodes=, and declare them with `optional: true`.',
-    );
-  }
-}
-
-/** Throws a UsageError if the system's definition lacks a usable field that a nemesis needs. */
-function requireFields(spec: RunSpec, system: SystemDefinition, { name, missingField }: NemesisKind): void {
-  // An upgrade to the same image is a rolling restart, which can be simulated.
-  const keepsImage = system.image !== undefined && system.upgradeTo === system.image;
-  if (name === 'upgrade' && !capabilitiesOf(spec).runsProcesses && !keepsImage) {
-    const message = `${systemFlag(spec)} cannot be simulated with the nemesis upgrade: upgradeTo is an image`;
-    throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
-  }
-  const field = missingField?.(system, spec.system.options);
-  if (field) {
-    throw usageError(
-      `${systemFlag(spec)} has no ${field}, which --nemesis ${name} needs`,
-      "Add it to the system's module, or omit the nemesis.",
-    );
   }
 }
 

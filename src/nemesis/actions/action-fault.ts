@@ -12,7 +12,7 @@
 import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { shortenError } from '../../base/error-text.ts';
-import { messageOf, UsageError } from '../../base/errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import { addToList } from '../../base/multimap.ts';
 import { nowMs, sleep, withTimeout } from '../../base/ports/clock.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
@@ -23,31 +23,27 @@ import { disk } from '../faults/disk.ts';
 import { kill } from '../faults/kill.ts';
 import { pause } from '../faults/pause.ts';
 import { power } from '../faults/power.ts';
-import type { Evidence, Fault, FaultTarget } from '../nemesis.ts';
-import { parseChoice } from '../options.ts';
-import { targetedNodes } from '../targets.ts';
+import type { Evidence, Fault, TargetOf } from '../nemesis.ts';
+import { nodeList, nodeOf } from '../targets.ts';
 import { actionLogOf } from './action-log.ts';
 import { innerFaults, isCrash, pointsOf, roles } from './action-points.ts';
 
-const strikeSchema = v.object({
-  fault: v.picklist(innerFaults),
-  node: v.string(),
-  when: v.picklist(['before', 'after']),
-  event: v.string(),
-  nth: v.optional(v.number()),
-});
-const targetSchema = v.object({
-  action: v.string(),
-  node: v.string(),
-  role: v.picklist(roles),
-  /** In a rehearsal, the nodes whose events are recorded. */
-  recorded: v.optional(v.array(v.string())),
-  strike: v.optional(strikeSchema),
-});
+export function targetSchema(cluster: Cluster) {
+  const node = nodeOf(cluster);
+  const breakpoint = { when: v.picklist(['before', 'after']), event: v.string(), nth: v.optional(v.number()) };
+  return v.object({
+    action: v.picklist([...nodeActionsOf(cluster.system).keys()]),
+    node,
+    role: v.picklist(roles),
+    /** In a rehearsal, the nodes whose events are recorded. */
+    recorded: v.optional(nodeList(cluster)),
+    strike: v.optional(v.object({ fault: v.picklist(innerFaults), node, ...breakpoint })),
+  });
+}
 
-export type ActionTarget = v.InferOutput<typeof targetSchema>;
+export type ActionTarget = TargetOf<typeof targetSchema>;
 /** A fault in the middle of an action, injected when a node reaches a breakpoint. */
-type Strike = v.InferOutput<typeof strikeSchema>;
+type Strike = NonNullable<ActionTarget['strike']>;
 
 const minTimeoutMs = 10_000;
 /** How long a rehearsal records before the action, to learn which events occur without it. */
@@ -56,16 +52,8 @@ const baselineMs = 400;
 const followUpMs = 700;
 const maxSubjectChars = 50;
 
-export function createActionFault(stored: FaultTarget, cluster: Cluster): Fault {
-  if (!v.is(targetSchema, stored)) {
-    const remedy = 'Replay a run that was recorded by this version of raft-chaos.';
-    throw new UsageError('bad-plan', `${JSON.stringify(stored)} is not the target of an action`, { remedy });
-  }
-  const { action, node, recorded = [], strike } = stored;
-  // These two calls only validate: they throw if the action or a node is unknown.
-  parseChoice(action, [...nodeActionsOf(cluster.system).keys()], 'action');
-  targetedNodes({ nodes: [node, ...recorded] }, cluster);
-  return strike === undefined ? plainAction(stored, cluster) : interruptedAction(stored, strike, cluster);
+export function createActionFault(target: ActionTarget, cluster: Cluster): Fault {
+  return target.strike === undefined ? plainAction(target, cluster) : interruptedAction(target, target.strike, cluster);
 }
 
 /** Resolves to the action's error, or to null if it succeeds. */

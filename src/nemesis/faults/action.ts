@@ -11,17 +11,17 @@ import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { listedFaults } from '../../system/scenarios.ts';
-import { type ActionTarget, createActionFault } from '../actions/action-fault.ts';
+import { type ActionTarget, createActionFault, targetSchema } from '../actions/action-fault.ts';
 import { type InnerFault, innerFaults, pointsOf } from '../actions/action-points.ts';
-import type { ChooseTarget, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { allowedChoices, parseNumberOption, ShuffledCycle } from '../options.ts';
+import { type ChooseTarget, defineKind, type NemesisContext, type NemesisOptions } from '../nemesis.ts';
+import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { moveFirst, parseNodesOption } from '../targets.ts';
 
 const faultChoices = [...innerFaults, 'none'] as const;
 type FaultChoice = (typeof faultChoices)[number];
 
 /** The nemesis that runs an operator's actions, and interrupts them. */
-export const action: NemesisKind = {
+export const action = defineKind({
   name: 'action',
   summary: "runs the system's actions, such as a compaction, and injects faults while they run",
   options: {
@@ -33,9 +33,16 @@ export const action: NemesisKind = {
     after: 'the event that the fault follows; use instead of before=',
     nth: 'which occurrence of that event triggers the fault, counted from the start of the action (default: 1)',
   },
+  traits: (options) => ({
+    demandsStrikes: demandsStrikes(options),
+    mayPause: (options['fault'] ?? 'pause') === 'pause',
+    impairsDisks: options['fault'] === 'full',
+  }),
+  validate: ({ options }, { system }) => void actionNames(options, system),
+  target: targetSchema,
   create: createChooser,
   missingField: (system) => (nodeActionsOf(system).size > 0 ? null : 'actions.NAME'),
-  isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(Object.fromEntries(options)),
+  isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(options),
   // Breakpoints work only if a node's program is started through the harness's launcher. Nodes that
   // the harness does not create, such as Compose services, lack the launcher by default, so they
   // get breakpoints only if the options demand strikes. Other nodes also get them if `fault` is
@@ -45,33 +52,39 @@ export const action: NemesisKind = {
   injectsFaults: ({ fault }) => fault !== 'none',
   createFault: createActionFault,
   randomOptions: () => ({}),
-};
+});
 
 /**
  * Whether the options explicitly ask for strikes. By default, strikes are injected only if the
  * cluster supports breakpoints.
  */
-export function demandsStrikes({ fault = 'none', before, after }: Readonly<Record<string, string>>): boolean {
+function demandsStrikes({ fault = 'none', before, after }: NemesisOptions): boolean {
   return fault !== 'none' || (before ?? after) !== undefined;
 }
 
+/** The actions to run. Throws a UsageError if `name=` is not one of the system's. */
+function actionNames({ name }: NemesisOptions, system: SystemDefinition): readonly string[] {
+  const names = [...nodeActionsOf(system).keys()];
+  return name === undefined ? names : [parseChoice(name, names, 'action')];
+}
+
 function parseBreakpoint(options: NemesisOptions): Breakpoint | null {
-  const [when, second] = (['before', 'after'] as const).filter((option) => options.has(option));
-  if (when === undefined && !options.has('nth')) {
+  const [when, second] = (['before', 'after'] as const).filter((option) => option in options);
+  if (when === undefined && !('nth' in options)) {
     return null;
   }
   const refusal = (problem: string) =>
     new UsageError('bad-nemesis', `nemesis action: ${problem}`, {
       remedy: 'Write it like "action:fault=kill:before=rename */db".',
     });
-  if (when === undefined || second !== undefined || options.get('fault') === 'none') {
+  if (when === undefined || second !== undefined || options['fault'] === 'none') {
     throw refusal('a breakpoint needs a fault, and either before= or after=');
   }
-  const event = options.get(when) ?? '';
+  const event = options[when] ?? '';
   if (!/^(\*|(write|sync|truncate|rename|remove|log)[ *])/.test(event)) {
     throw refusal(`${when}=${event} is not write, sync, truncate, rename, remove or log, followed by a pattern`);
   }
-  return { when, event, nth: Math.floor(parseNumberOption('action', 'nth', options.get('nth') ?? '1', 1, 1_000_000)) };
+  return { when, event, nth: Math.floor(parseNumberOption('action', 'nth', options['nth'] ?? '1', 1, 1_000_000)) };
 }
 
 /**
@@ -84,7 +97,7 @@ const followerRetryShare = 0.3;
  * Returns the function that chooses each execution's action, node and strike. Its argument `first`
  * is the node that the caller prefers, if any.
  */
-function createChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
+function createChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget<ActionTarget> {
   const { random, knownLeader } = context;
   const namedNodes = parseNodesOption(options, 'action', context);
   const [namedFault] = allowedChoices(options, 'fault', faultChoices, []);
@@ -94,8 +107,8 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
   let faults: ShuffledCycle<FaultChoice> | undefined;
   let lastHit: string | undefined;
 
-  return async (cluster, first): Promise<ActionTarget> => {
-    names ??= new ShuffledCycle(allowedChoices(options, 'name', [...nodeActionsOf(cluster.system).keys()]), random);
+  return async (cluster, first) => {
+    names ??= new ShuffledCycle(actionNames(options, cluster.system), random);
     faults ??= new ShuffledCycle<FaultChoice>(
       fixedFault === undefined
         ? [...(cluster.breakpoints ? survivedFaults(listedFaults(cluster.system, cluster.plan.options)) : []), 'none']

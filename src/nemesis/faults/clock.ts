@@ -3,18 +3,18 @@
 // two readings reveal a jump, and the last two a drift. A simulation skips the wait, so there a
 // drift is detected only when the clocks are read again to heal the fault.
 
+import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
-import { recordOf } from '../../base/value-checks.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
 import { isComposeProject } from '../../system/image.ts';
-import type { Evidence, Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
+import { defineKind, type Evidence, type Fault, type TargetOf } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
-import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
+import { hitting, nodeChooser, onNodes, randomTargetOption, targetOption } from '../targets.ts';
 
 const faultTypes = ['drift', 'jump'] as const;
 
@@ -29,8 +29,13 @@ const jumpToleranceMs = 28;
 const minRate = 1.05;
 const minJumpMs = 100;
 
+const driftSchema = v.object({ rate: v.pipe(v.number(), v.gtValue(0)) });
+const changeSchema = v.union([driftSchema, v.object({ jumpMs: v.number() })], 'Expected a rate or jumpMs');
+/** `changes[i]` applies to `nodes[i]`. */
+const targetSchema = (cluster: Cluster) => onNodes(cluster, { changes: v.array(changeSchema) });
+
 /** The nemesis that makes clocks run too fast or too slow, or makes wall clocks jump. */
-export const clock: NemesisKind = {
+export const clock = defineKind({
   name: 'clock',
   summary: 'makes the clocks of some nodes run too fast or too slow, or makes their wall clocks jump',
   options: {
@@ -39,12 +44,15 @@ export const clock: NemesisKind = {
     rate: 'factor by which a drifting clock runs fast or slow; at least 1.05 (default: 1.5)',
     jump: 'how far a wall clock jumps, forward or backward; at least 100ms (default: 1m)',
   },
+  // A node is suspended while its clocks are changed.
+  traits: () => ({ skewsClocks: true, mayPause: true, needsOwnContainer: true }),
+  target: targetSchema,
   create: (options, context) => {
     const { random } = context;
     const cycle = new ShuffledCycle(allowedChoices(options, 'fault', faultTypes), random);
-    const targets = new NodeTargets(options, 'clock', context);
-    const rate = parseNumberOption('clock', 'rate', options.get('rate') ?? '1.5', minRate, 10);
-    const jumpMs = Math.round(parseDurationMs(options.get('jump') ?? '1m', 'nemesis option jump'));
+    const choose = nodeChooser(options, 'clock', context);
+    const rate = parseNumberOption('clock', 'rate', options['rate'] ?? '1.5', minRate, 10);
+    const jumpMs = Math.round(parseDurationMs(options['jump'] ?? '1m', 'nemesis option jump'));
     if (jumpMs < minJumpMs) {
       throw new UsageError('bad-nemesis', `nemesis clock: a jump of ${jumpMs} ms is too small to be detected`, {
         remedy: `Use at least ${minJumpMs} ms, for example jump=1m.`,
@@ -53,7 +61,7 @@ export const clock: NemesisKind = {
 
     return async (cluster, first) => {
       const fault = cycle.next();
-      const chosen = await targets.choose(cluster, first);
+      const chosen = await choose(cluster, first);
       const changes = chosen.nodes.map(() => {
         const isAhead = random.integer(0, 1) === 1;
         if (fault === 'drift') {
@@ -77,13 +85,10 @@ export const clock: NemesisKind = {
     // whereas a long one takes it to a time before the run began.
     jump: `${random.pick([1, 3, 3, 60, 3600])}s`,
   }),
-};
+});
 
-/** Creates a fault that changes clocks. The target's `changes[i]` applies to its `nodes[i]`. */
-function createFault(target: FaultTarget, cluster: Cluster): Fault {
-  const nodes = targetedNodes(target, cluster);
-  const recorded = Array.isArray(target['changes']) ? target['changes'] : [];
-  const changes = nodes.map((node, index) => ({ node, change: parseChange(recorded[index]) }));
+function createFault({ nodes, changes: listed }: TargetOf<typeof targetSchema>, cluster: Cluster): Fault {
+  const changes: NodeChanges = nodes.map((node, index) => ({ node, change: listed[index] ?? {} }));
   const inverse = changes.map(({ node, change }) => ({ node, change: inverseOf(change) }));
 
   let injected: ClockEvidence | null = null;
@@ -93,8 +98,7 @@ function createFault(target: FaultTarget, cluster: Cluster): Fault {
     effects: [{ kind: 'skewed', nodes }],
     // A node with a faulty clock may start elections too early, so count it as unavailable.
     // Progress is expected only if the other nodes form a quorum.
-    leavesQuorum: leavesQuorum(cluster, nodes),
-    hit: nodes,
+    ...hitting(cluster, nodes),
     inject: async () => {
       injected = await changeAndMeasure(cluster, changes);
       return injected;
@@ -119,15 +123,6 @@ function inverseOf({ rate, jumpMs }: ClockChange): ClockChange {
     return { rate: 1 };
   }
   return jumpMs === undefined ? {} : { jumpMs: -jumpMs };
-}
-
-/** Reads a change from a recorded target. It is a drift or a jump, never both. */
-function parseChange(recorded: unknown): ClockChange {
-  const { rate, jumpMs } = recordOf(recorded);
-  if (typeof rate === 'number' && rate > 0) {
-    return { rate };
-  }
-  return typeof jumpMs === 'number' ? { jumpMs } : {};
 }
 
 function describeChange({ rate, jumpMs }: ClockChange): string {

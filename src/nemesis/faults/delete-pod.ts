@@ -1,20 +1,23 @@
 import { present } from '../../base/assert.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
-import { leavesQuorum, nodeTargetChooser, targetedNodes, targetOption } from '../targets.ts';
+import { defineKind, type Evidence, type Fault } from '../nemesis.ts';
+import { hitting, nodeChooser, onNodes, targetOption } from '../targets.ts';
 
 /**
  * The nemesis that deletes Kubernetes pods. They come back with their persistent volumes, but
  * usually at another address.
  */
-export const deletePod: NemesisKind = {
+export const deletePod = defineKind({
   name: 'delete-pod',
   summary: 'deletes Kubernetes pods, and waits until they return at new addresses',
   options: targetOption,
-  create: (options, context) => nodeTargetChooser(options, 'delete-pod', context),
+  participle: 'deleted',
+  traits: () => ({ deletesPods: true }),
+  target: (cluster) => onNodes(cluster, {}),
+  create: (options, context) => nodeChooser(options, 'delete-pod', context),
   isInjectable: ({ pods }) => pods !== null,
-  createFault: (target, cluster) => createFault(targetedNodes(target, cluster), cluster),
-};
+  createFault: ({ nodes }, cluster) => createFault(nodes, cluster),
+});
 
 function createFault(nodes: readonly string[], cluster: Cluster): Fault {
   const pods = present(cluster.pods, 'the nemesis must be injectable');
@@ -36,8 +39,7 @@ function createFault(nodes: readonly string[], cluster: Cluster): Fault {
       { kind: 'down', nodes, by: 'term' },
       { kind: 'reconfigured', nodes },
     ],
-    leavesQuorum: leavesQuorum(cluster, nodes),
-    hit: nodes,
+    ...hitting(cluster, nodes),
     inject: async () => {
       before = describeAll();
       await Promise.all(nodes.map((node) => pods.delete(node)));

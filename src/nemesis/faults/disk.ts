@@ -4,20 +4,23 @@
 // A fault is `effective` if that evidence shows an effect, so `inject` always reports false. It is
 // `unnoticed` if it did not affect a single disk call.
 
+import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { shortenError } from '../../base/error-text.ts';
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
+import { recordOf } from '../../base/value-checks.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
-import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
-import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
-import { createFileDamage, damageChooser, damageTypes } from './file-damage.ts';
+import { observerHooksOf } from '../../system/observer.ts';
+import { defineKind, type Evidence, type Fault } from '../nemesis.ts';
+import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
+import { hitting, nodeChooser, onNodes, randomTargetOption, targetOption } from '../targets.ts';
+import { createFileDamage, damageChooser, damageSchema, damageTypes, validateDamage } from './file-damage.ts';
 import { exponentialDelay } from './network.ts';
 import { hasExitedByItself } from './outage.ts';
-import { createRollback, followersOf } from './rollback.ts';
+import { createRollback, followersOf, validateRollback } from './rollback.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
 /**
@@ -27,33 +30,53 @@ const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
 const allFaultTypes = [...faultTypes, 'rollback'] as const;
 /** How much of a node's output the evidence quotes. */
 const maxOutputChars = 200;
+const defaultDelayMs = 200;
+
+/**
+ * The position of a bit in a node's log. `fraction` is the relative offset, from 0 (start) to 1
+ * (end), and `bit` is the bit's index within its byte.
+ */
+const bitFlip = v.object({ fraction: v.number(), bit: v.number() });
+type BitFlip = v.InferOutput<typeof bitFlip>;
+
+const impairmentSchema = (cluster: Cluster) =>
+  onNodes(cluster, {
+    fault: v.picklist(allFaultTypes),
+    delayMs: v.optional(v.number(), defaultDelayMs),
+    flips: v.optional(v.array(bitFlip), []),
+  });
 
 /** The nemesis that makes disks slow, full or faulty, or flips a bit in previously written data. */
-export const disk: NemesisKind = {
+export const disk = defineKind({
   name: 'disk',
   summary: 'makes the disks of some nodes slow, full or faulty, or damages their files while they are down',
   options: {
     ...targetOption,
     fault: `one of ${allFaultTypes.join(', ')} (default: each of these except rollback, in random order)`,
     files: `a pattern such as *.wal+snap/db; the matching files are permanently damaged on a minority of the nodes, and fault= is then one of ${damageTypes.join(', ')}`,
-    delay: 'mean latency that a slow disk adds to each sync, exponentially distributed (default: 200ms)',
+    delay: `mean latency that a slow disk adds to each sync, exponentially distributed (default: ${defaultDelayMs}ms)`,
   },
+  traits: ({ fault, files }) => ({
+    impairsDisks: true,
+    damagesFiles: files !== undefined,
+    needsOwnContainer: true,
+    simulatedOption: files === undefined && fault === 'rollback' ? 'fault=rollback' : undefined,
+  }),
+  validate: (spec, run) => ('files' in spec.options ? validateDamage : validateRollback)(spec, run),
+  target: (cluster) => v.lazy((target) => ('files' in recordOf(target) ? damageSchema : impairmentSchema)(cluster)),
   create: (options, context) => {
-    if (options.has('files')) {
+    if ('files' in options) {
       return damageChooser(options, context);
     }
     const { random } = context;
     const cycle = new ShuffledCycle(allowedChoices(options, 'fault', allFaultTypes, faultTypes), random);
-    if (
-      options.get('fault') === 'rollback' &&
-      (options.has('target') || options.has('nodes') || context.nodes.length < 3)
-    ) {
+    if (options['fault'] === 'rollback' && ('target' in options || 'nodes' in options || context.nodes.length < 3)) {
       throw new UsageError('bad-nemesis', 'nemesis disk: fault=rollback chooses one of several followers', {
         remedy: 'Omit target= and nodes=, and run at least three nodes.',
       });
     }
-    const targets = new NodeTargets(options, 'disk', context);
-    const delayMs = parseDurationMs(options.get('delay') ?? '200ms', 'nemesis option delay');
+    const choose = nodeChooser(options, 'disk', context);
+    const delayMs = parseDurationMs(options['delay'] ?? `${defaultDelayMs}ms`, 'nemesis option delay');
     // This function chooses the next fault's target, which `createFault` below receives. `first` is
     // a node to prefer, if any.
     return async (cluster, first) => {
@@ -61,7 +84,7 @@ export const disk: NemesisKind = {
       if (fault === 'rollback') {
         return { fault, nodes: [random.pick(await followersOf(cluster))] };
       }
-      const chosen = await targets.choose(cluster, first);
+      const chosen = await choose(cluster, first);
       const flips = chosen.nodes.map(() => ({ fraction: random.fraction(), bit: random.integer(0, 7) }));
       return { fault, ...chosen, delayMs, flips: fault === 'bitflip' ? flips : undefined };
     };
@@ -69,40 +92,29 @@ export const disk: NemesisKind = {
   needsDiskFaults: true,
   // A rollback is refused if the nodes write traces, because the trace checks would blame a node
   // for the entries that the rollback removed.
-  isInjectable: ({ disks, system }, options) =>
+  isInjectable: ({ disks, system }, { files, fault }) =>
     disks !== null &&
-    (options.has('files') ||
-      options.get('fault') !== 'rollback' ||
+    (files !== undefined ||
+      fault !== 'rollback' ||
       (disks.copy !== undefined && system.observer?.traceFile === undefined)),
   createFault: (target, cluster) => {
     if ('files' in target) {
       return createFileDamage(target, cluster);
     }
-    const fault = parseChoice(target['fault'], allFaultTypes, 'fault');
-    const nodes = targetedNodes(target, cluster);
+    const { fault, nodes, delayMs, flips } = target;
     if (fault === 'rollback') {
       return createRollback(present(nodes[0], 'a rollback has a target'), cluster);
     }
-    if (fault !== 'bitflip') {
-      return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
-    }
-    return createBitFlips(nodes, Array.isArray(target['flips']) ? target['flips'] : [], cluster);
+    return fault === 'bitflip' ? createBitFlips(nodes, flips, cluster) : createIoFault(fault, nodes, delayMs, cluster);
   },
+  // Many programs store nothing. One whose observer can corrupt its data does.
+  isSwarmDefault: (system) => observerHooksOf(system).corruption !== undefined,
   randomOptions: (random) => ({
     ...randomTargetOption(random),
     ...randomChoiceOption(random, 'fault', faultTypes),
     delay: `${random.pick([20, 200, 1000])}ms`,
   }),
-};
-
-/**
- * The position of a bit in a node's log. `fraction` is the relative offset, from 0 (start) to 1
- * (end), and `bit` is the bit's index within its byte.
- */
-interface BitFlip {
-  readonly fraction: number;
-  readonly bit: number;
-}
+});
 
 /** The name under which a fault impairs one node's disk, and later heals it. */
 function impairmentName(faultName: string, nodeIndex: number): string {
@@ -137,8 +149,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
     description: `${fault} on ${nodes.join(' ')}`,
     verb: { slow: 'slow down the disk of', full: 'fill the disk of', eio: 'cause I/O errors on the disk of' }[fault],
     effects: [{ kind: fault === 'slow' ? 'slow-disk' : 'faulty-disk', nodes }],
-    leavesQuorum: leavesQuorum(cluster, nodes),
-    hit: nodes,
+    ...hitting(cluster, nodes),
 
     inject: async (name) => {
       // Nothing is awaited in between, because a simulated node waits at a breakpoint only so long.
@@ -284,8 +295,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
       { kind: 'restarted', nodes, by: 'kill' },
       { kind: 'faulty-disk', nodes },
     ],
-    leavesQuorum: leavesQuorum(cluster, nodes),
-    hit: nodes,
+    ...hitting(cluster, nodes),
 
     inject: async (name) => {
       await Promise.all(nodes.map((node) => cluster.kill(node)));

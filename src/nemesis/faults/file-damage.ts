@@ -9,6 +9,7 @@
 // files that the node has not changed since. The node can then run again, and the next fault can
 // try other damage.
 
+import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
@@ -16,32 +17,62 @@ import { seededRandom } from '../../base/random.ts';
 import { lastOutputLine } from '../../checker/verdict.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import type { DataFile } from '../../cluster/maintenance.ts';
-import type { ChooseTarget, Fault, FaultTarget, NemesisContext, NemesisOptions } from '../nemesis.ts';
-import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
-import { leavesQuorum, parseNodesOption, targetedNodes } from '../targets.ts';
+import { existingNodesOf } from '../../system/image.ts';
+import type { Fault, NemesisContext, NemesisOptions, NemesisSpec, RunOutline, TargetOf } from '../nemesis.ts';
+import { allowedChoices, refuseIf, ShuffledCycle } from '../options.ts';
+import { hitting, onNodes, parseNodesOption } from '../targets.ts';
 import { hasExitedByItself } from './outage.ts';
 
-export const damageTypes = ['bitflip', 'truncate', 'rollback'] as const;
+const defaultTypes = ['bitflip', 'truncate'] as const;
+export const damageTypes = [...defaultTypes, 'rollback'] as const;
 /** The age of the copy that a rollback puts back. */
 const copyAgeMs = 2000;
 
-export function damageChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
+/** `file` and `offset` are fractions from 0 to 1, as the files differ in a replay in Docker. */
+const position = { file: v.number(), offset: v.number(), bit: v.number() };
+export const damageSchema = (cluster: Cluster) =>
+  onNodes(cluster, { fault: v.picklist(damageTypes), files: v.string(), ...position });
+type DamageTarget = TargetOf<typeof damageSchema>;
+
+/** Refuses the runs in which damage could make a correct system fail, or would outlast the run. */
+export function validateDamage(spec: NemesisSpec, { system, nodes, nemeses, runsProcesses }: RunOutline): void {
+  const { fault, nodes: list } = spec.options;
+  // Without `nodes=`, at least one node is damaged.
+  const named = list?.split('+') ?? nodes.slice(0, 1);
+  const isMinority = 2 * named.length < nodes.length && named.every((node) => nodes.includes(node));
+  refuseIf(spec, !isMinority, 'may damage only a minority of three or more nodes');
+  const hitsOthers = nemeses.some((other) => other.damagesFiles && other.nodes?.join('+') !== list);
+  refuseIf(spec, hitsOthers, 'must have the same nodes= as the others with files=');
+  const change = nemeses.find(({ changesMembers }) => changesMembers)?.name;
+  refuseIf(spec, change !== undefined, `cannot run with ${change}, which could leave no majority of undamaged nodes`);
+  refuseIf(
+    spec,
+    fault === 'rollback' && !nemeses.every(({ damagesFiles }) => damagesFiles),
+    'cannot run with other faults, because a node cannot detect that its files were rolled back, so a further fault could make even a correct system lose data',
+  );
+  const problem = "cannot run with the system's observer, whose rules would blame a node for what it has lost";
+  refuseIf(spec, system.observer !== undefined, problem);
+  const isBorrowed = runsProcesses && existingNodesOf(system) !== null;
+  refuseIf(spec, isBorrowed, 'does lasting damage, so it needs containers that the run creates');
+}
+
+export function damageChooser(options: NemesisOptions, context: NemesisContext) {
   const { random } = context;
-  const files = options.get('files');
+  const files = options['files'];
   if (!files || /\*{2}/.test(files)) {
     throw new UsageError('bad-nemesis', 'nemesis disk: files= needs a file pattern without double asterisks', {
       remedy: 'Give a pattern for the end of the path, as in disk:files=*.wal.',
     });
   }
-  if (options.has('target') || options.has('delay')) {
+  if ('target' in options || 'delay' in options) {
     throw new UsageError('bad-nemesis', 'nemesis disk: files= cannot be combined with target= or delay=', {
       remedy: 'Remove that option. A run always damages the same minority of the nodes; choose them with nodes=.',
     });
   }
-  const types = new ShuffledCycle(allowedChoices(options, 'fault', damageTypes, ['bitflip', 'truncate']), random);
+  const types = new ShuffledCycle(allowedChoices(options, 'fault', damageTypes, defaultTypes), random);
   const named = parseNodesOption(options, 'disk', context);
 
-  return async (cluster) => ({
+  return async (cluster: Cluster): Promise<DamageTarget> => ({
     fault: types.next(),
     files,
     nodes: named ?? minorityOf(cluster),
@@ -71,10 +102,8 @@ interface Damage {
   readonly sentence: string;
 }
 
-export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
-  const type = parseChoice(target['fault'], damageTypes, 'fault');
-  const nodes = targetedNodes(target, cluster);
-  const globs = String(target['files']);
+export function createFileDamage(target: DamageTarget, cluster: Cluster): Fault {
+  const { fault: type, nodes, files: globs } = target;
   const maintenance = present(cluster.maintenance, 'the backend supports this fault');
   const damages = new Map<string, readonly Damage[]>();
 
@@ -87,7 +116,7 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
     }
 
     return whileDown(cluster, node, globs, async (files) => {
-      const changes = type === 'rollback' ? rollBack(files, copies) : damageOne(files, type, target);
+      const changes = type === 'rollback' ? rollBack(files, copies) : damageOne(files, target);
       if (changes.length === 0) {
         const condition = type === 'rollback' ? 'has changed since the fault began' : 'contains any data';
         return [`${node}: nothing was damaged, because no file in /data that matches ${globs} ${condition}`];
@@ -108,8 +137,7 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
       { kind: 'restarted', nodes, by: 'kill' },
       { kind: 'faulty-disk', nodes },
     ],
-    leavesQuorum: leavesQuorum(cluster, nodes),
-    hit: nodes,
+    ...hitting(cluster, nodes),
     inject: async () => {
       const evidence = (await Promise.all(nodes.map(damage))).flat();
       const damaged = [...damages.keys()];
@@ -148,29 +176,24 @@ async function whileDown(
   return evidence;
 }
 
-/**
- * Damages one of the files. The target gives `file` and `offset` as fractions from 0 to 1, because
- * the number and sizes of the files differ when a run is replayed in Docker.
- */
-function damageOne(files: readonly DataFile[], type: 'bitflip' | 'truncate', target: FaultTarget): readonly Damage[] {
+function damageOne(files: readonly DataFile[], target: DamageTarget): readonly Damage[] {
   const candidates = files
     .map((file) => ({ file, usedBytes: countUsedBytes(file.content) }))
     .filter(({ usedBytes }) => usedBytes > 0);
-  const chosen = candidates[Math.floor(Number(target['file']) * candidates.length)];
+  const chosen = candidates[Math.floor(target.file * candidates.length)];
   if (chosen === undefined) {
     return [];
   }
 
   const { file, usedBytes } = chosen;
-  const offset = Math.floor(Number(target['offset']) * usedBytes);
-  if (type === 'truncate') {
+  const offset = Math.floor(target.offset * usedBytes);
+  if (target.fault === 'truncate') {
     const sentence = `truncated ${file.path} from ${file.content.length} to ${offset} bytes`;
     return [{ file, content: file.content.subarray(0, offset), sentence }];
   }
-  const bit = Number(target['bit']);
   const content = new Uint8Array(file.content);
-  content[offset]! ^= 1 << bit;
-  return [{ file, content, sentence: `flipped bit ${bit} of byte ${offset} of ${file.path}` }];
+  content[offset]! ^= 1 << target.bit;
+  return [{ file, content, sentence: `flipped bit ${target.bit} of byte ${offset} of ${file.path}` }];
 }
 
 /** Returns a file's length without trailing zeros, which are usually preallocated space. */

@@ -1,25 +1,34 @@
 import { present } from '../../base/assert.ts';
+import { UsageError } from '../../base/errors.ts';
 import { formatList, plural } from '../../base/format.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, survives } from '../../system/dependencies.ts';
-import { counted, type NemesisKind } from '../nemesis.ts';
-import { targetedNodes } from '../targets.ts';
+import { counted, defineKind, type NemesisKind } from '../nemesis.ts';
+import { onNodes } from '../targets.ts';
 
 /**
  * The nemesis that delays SQL writes to make race conditions more likely. For example, if a request
  * reads a row and then updates it, another request gets more time to read the old row.
  */
-export const lateWrites: NemesisKind = {
+export const lateWrites: NemesisKind = defineKind({
   name: 'late-writes',
   summary: 'makes SQL writes wait before they run or before they commit',
   options: {},
   needsSimulator: true,
   // It has a scenario of its own, whose load provokes races.
   isSwarmDefault: () => false,
+  validate: ({ name }, { system, label }) => {
+    if (databasesWithLateWrites(system).length === 0) {
+      const message = `${label} has no PostgreSQL server, whose writes --nemesis ${name} delays`;
+      throw new UsageError('bad-option', message, {
+        remedy: 'Add postgres() to its dependencies, or omit the nemesis.',
+      });
+    }
+  },
+  target: (cluster) => onNodes(cluster, {}),
   create: () => async (cluster) => ({ nodes: databasesWithLateWrites(cluster.system) }),
   isInjectable: ({ databases }) => databases !== null,
-  createFault: (target, cluster) => {
-    const nodes = targetedNodes(target, cluster);
+  createFault: ({ nodes }, cluster) => {
     const databases = present(cluster.databases, 'the cluster cannot delay writes');
     return {
       description: nodes.join(' '),
@@ -40,7 +49,7 @@ export const lateWrites: NemesisKind = {
     };
   },
   randomOptions: () => ({}),
-};
+});
 
 /** The names of the dependencies that list `late-writes` among the faults that they survive. */
 export function databasesWithLateWrites(system: SystemDefinition): readonly string[] {

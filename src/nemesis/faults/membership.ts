@@ -9,6 +9,7 @@
 // - `absent` cuts nodes off during several changes.
 // - `wipe` brings one node back with an empty disk. It has no stages: see replacement.ts.
 
+import * as v from 'valibot';
 import { nowMs, sleep } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import {
@@ -23,17 +24,9 @@ import {
   wasDeclined,
 } from '../../cluster/membership.ts';
 import { actionLogOf } from '../actions/action-log.ts';
-import type { Fault, FaultTarget, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
-import {
-  isNodeList,
-  leavesQuorum,
-  NodeTargets,
-  nodesOption,
-  type Target,
-  targetedNodes,
-  unknownNodesError,
-} from '../targets.ts';
+import { defineKind, type Fault, type NemesisOptions, type NemesisSpec, type RunOutline } from '../nemesis.ts';
+import { allowedChoices, randomChoiceOption, refuseIf, ShuffledCycle } from '../options.ts';
+import { hitting, nodeChooser, nodeList, nodeOf, nodesOption, type Target } from '../targets.ts';
 import {
   allMembershipShapes,
   describeChanges,
@@ -71,7 +64,7 @@ const healTimeoutMs = 30_000;
  * The nemesis that removes nodes from the cluster or demotes them to learners. All nodes become
  * voters again when the fault ends.
  */
-export const membership: NemesisKind = {
+export const membership = defineKind({
   name: 'membership',
   needsLeader: true,
   impact: 'planned-change',
@@ -81,15 +74,26 @@ export const membership: NemesisKind = {
     ...nodesOption,
     shape: `one of ${allShapes.join(', ')} (default: each shape that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
   },
+  participle: 'removed or demoted',
+  traits: () => ({ changesMembers: true }),
+  validate,
+  target: (cluster) => {
+    const stage = v.object({ voters: nodeList(cluster), learners: nodeList(cluster, 0) });
+    const stages: v.GenericSchema<readonly MemberNames[]> = v.pipe(v.array(stage), v.nonEmpty());
+    return v.variant('shape', [
+      v.object({ shape: v.literal('wipe'), nodes: nodeList(cluster), isRunning: v.boolean() }),
+      v.object({ shape: v.picklist(allMembershipShapes), stages, via: v.optional(nodeOf(cluster)) }),
+    ]);
+  },
   create: (options, context) => {
     const { random } = context;
     const named = allowedChoices(options, 'shape', allShapes, []);
-    const chooser = new NodeTargets(options, 'membership', context, targets);
+    const choose = nodeChooser(options, 'membership', context, { allowed: targets });
     let shapes: ShuffledCycle<(typeof allShapes)[number]> | undefined;
     return async (cluster, first) => {
       shapes ??= new ShuffledCycle(named.length > 0 ? named : defaultShapes(cluster, options), random);
       const shape = shapes.next();
-      const { target, nodes, ...note } = await chooser.choose(cluster, first);
+      const { target, nodes, ...note } = await choose(cluster, first);
       if (shape === 'wipe') {
         return { shape, nodes: nodes.slice(0, 1), isRunning: random.fraction() < 0.5, ...note };
       }
@@ -100,28 +104,34 @@ export const membership: NemesisKind = {
     };
   },
   needsMultipleNodes: true,
-  changesMembers: true,
   features: ({ shape }) => (shape === 'absent' ? ['packet-filter'] : []),
   missingField: ({ actions }) =>
     actions?.changeMembers || actions?.removeMember ? null : 'actions.changeMembers or actions.removeMember',
   createFault: (target, cluster) => {
-    if (target['via'] !== undefined) {
-      const via = targetedNodes({ nodes: [target['via']] }, cluster)[0]!;
-      return createSingleChange(parseStages(target, cluster)[0]!, via, cluster);
+    if (target.shape === 'wipe') {
+      return createReplacement(target.nodes[0]!, target.isRunning, cluster);
     }
-    return target['shape'] === 'wipe'
-      ? createReplacement(targetedNodes(target, cluster)[0]!, target['isRunning'] === true, cluster)
-      : createFault(parseChoice(target['shape'], allMembershipShapes, 'shape'), parseStages(target, cluster), cluster);
+    const { shape, stages, via } = target;
+    return via === undefined ? createFault(shape, stages, cluster) : createSingleChange(stages[0]!, via, cluster);
   },
   randomOptions: (random) => ({
     ...randomChoiceOption(random, 'target', targets),
     ...randomChoiceOption(random, 'shape', membershipShapes),
   }),
-};
+});
+
+function validate(spec: NemesisSpec, { system: { actions }, nodes }: RunOutline): void {
+  const { shape } = spec.options;
+  const needed = shape === 'wipe' ? 'removeMember' : 'changeMembers';
+  refuseIf(spec, shape !== undefined && actions?.[needed] === undefined, `needs actions.${needed}`);
+  const onlyWipes = shape === 'wipe' || actions?.changeMembers === undefined;
+  refuseIf(spec, onlyWipes && nodes.length < 3, 'needs at least three nodes to replace one');
+  refuseIf(spec, onlyWipes && !allowsOneTarget(spec.options), 'can replace only one node at a time');
+}
 
 /** Whether the options let a fault hit a single node, which the shape `wipe` requires. */
-export function allowsOneTarget(options: NemesisOptions): boolean {
-  return !options.get('nodes')?.includes('+') && ['one', 'leader'].includes(options.get('target') ?? 'one');
+function allowsOneTarget(options: NemesisOptions): boolean {
+  return !options['nodes']?.includes('+') && ['one', 'leader'].includes(options['target'] ?? 'one');
 }
 
 function defaultShapes(cluster: Cluster, options: NemesisOptions): readonly (typeof allShapes)[number][] {
@@ -171,8 +181,7 @@ function createFault(shape: MembershipShape, stages: readonly MemberNames[], clu
     description,
     title: describeChanges(shape, nodes, stages),
     effects: [{ kind: 'reconfigured', nodes: hit }],
-    leavesQuorum: leavesQuorum(cluster, hit),
-    hit,
+    ...hitting(cluster, hit),
 
     inject: async (name) => {
       for (const stage of stages) {
@@ -352,17 +361,4 @@ function describeRestoration(error: string | null): string {
   return error === null
     ? 'a majority confirms that all nodes are voters again'
     : `failed to restore all voters: ${error}`;
-}
-
-function parseStages(target: FaultTarget, cluster: Cluster): readonly MemberNames[] {
-  const { stages } = target;
-  if (Array.isArray(stages) && stages.length > 0 && stages.every((stage) => isMembership(stage, cluster))) {
-    return stages;
-  }
-  throw unknownNodesError(stages, cluster);
-}
-
-function isMembership(stage: unknown, cluster: Cluster): stage is MemberNames {
-  const { voters, learners } = (stage ?? {}) as Partial<MemberNames>;
-  return isNodeList(voters, cluster) && voters.length > 0 && isNodeList(learners, cluster);
 }

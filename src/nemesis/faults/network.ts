@@ -1,3 +1,4 @@
+import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
@@ -7,9 +8,9 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
-import { counted, type Fault, type NemesisKind } from '../nemesis.ts';
-import { allowedChoices, parseChoice, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
-import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
+import { counted, defineKind, type Fault, type TargetOf } from '../nemesis.ts';
+import { allowedChoices, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
+import { leavesQuorum, nodeChooser, nodeList, randomTargetOption, targetOption } from '../targets.ts';
 
 const packetFaults = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'] as const;
 const faultTypes = [...packetFaults, ...resetFaults] as const;
@@ -48,6 +49,15 @@ const extraFeatures: Readonly<Record<string, Feature>> = {
   ...Object.fromEntries(resetFaults.map((fault) => [fault, 'raw-sockets'] as const)),
 };
 
+const ratioFaults = faultTypes.filter((fault) => fault !== 'delay' && fault !== 'bandwidth');
+const targetSchema = (cluster: Cluster) =>
+  v.variant('fault', [
+    v.object({ fault: v.literal('delay'), nodes: nodeList(cluster), delayMs: v.number() }),
+    v.object({ fault: v.literal('bandwidth'), nodes: nodeList(cluster), kilobytes: v.number() }),
+    v.object({ fault: v.picklist(ratioFaults), nodes: nodeList(cluster), percent: v.number() }),
+  ]);
+type LinkFaultSettings = TargetOf<typeof targetSchema>;
+
 const minPingBytes = 64;
 const maxPingBytes = 60_000;
 const pingCount = 40;
@@ -69,7 +79,7 @@ const minAffected = 10;
  *   is more than 1.5 times as long. The pings may show nothing, because the fault is mild or no
  *   link was reachable. The counters must then show `minAffected` messages.
  */
-export const network: NemesisKind = {
+export const network = defineKind({
   name: 'network',
   impact: 'degradation',
   summary:
@@ -82,17 +92,16 @@ export const network: NemesisKind = {
       'percentage of messages that are lost, duplicated or reordered, or of responses or idle connections that are reset (default: 20)',
     bandwidth: 'bandwidth of a link in kilobytes per second (default: 32)',
   },
+  target: targetSchema,
   create: (options, context) => {
     const choices = allowedChoices(options, 'fault', faultTypes, defaultFaults);
     const cycle = new ShuffledCycle(choices, context.random);
-    const targets = new NodeTargets(options, 'network', context);
-    const delayMs = parseDurationMs(options.get('delay') ?? '50ms', 'nemesis option delay');
-    const percent = parseNumberOption('network', 'percent', options.get('percent') ?? '20', 1, 100);
-    const kilobytes = parseNumberOption('network', 'bandwidth', options.get('bandwidth') ?? '32', 1, 1_000_000);
-    return async (cluster, first) => {
-      const fault = cycle.next();
-      return { fault, ...(await targets.choose(cluster, first)), delayMs, percent, kilobytes };
-    };
+    const choose = nodeChooser(options, 'network', context, { isOnLinks: true });
+    const delayMs = parseDurationMs(options['delay'] ?? '50ms', 'nemesis option delay');
+    const percent = parseNumberOption('network', 'percent', options['percent'] ?? '20', 1, 100);
+    const kilobytes = parseNumberOption('network', 'bandwidth', options['bandwidth'] ?? '32', 1, 1_000_000);
+    const parameters = { delayMs, percent, kilobytes };
+    return async (cluster, first) => ({ fault: cycle.next(), ...(await choose(cluster, first)), ...parameters });
   },
   needsMultipleNodes: true,
   features: ({ fault }) => [
@@ -101,13 +110,8 @@ export const network: NemesisKind = {
     ...(fault === undefined ? defaultFaults : [fault]).flatMap((type) => extraFeatures[type] ?? []),
   ],
   isInjectable: (cluster, options) =>
-    cluster.network !== null && (capabilitiesOf(cluster).controlsHardware || options.get('fault') !== 'drop-commits'),
-  createFault: (target, cluster) => {
-    const fault = parseChoice(target['fault'], faultTypes, 'fault');
-    const { delayMs, percent, kilobytes } = target;
-    const faultParameters = { delayMs: Number(delayMs), percent: Number(percent), kilobytes: Number(kilobytes) };
-    return createFault({ fault, nodes: targetedNodes(target, cluster), ...faultParameters }, cluster);
-  },
+    cluster.network !== null && (capabilitiesOf(cluster).controlsHardware || options['fault'] !== 'drop-commits'),
+  createFault,
   randomOptions: (random) => ({
     ...randomTargetOption(random),
     ...randomChoiceOption(random, 'fault', defaultFaults),
@@ -115,15 +119,7 @@ export const network: NemesisKind = {
     percent: String(random.pick([1, 5, 20, 50])),
     bandwidth: String(random.pick([8, 32, 256])),
   }),
-};
-
-interface LinkFaultSettings {
-  readonly fault: FaultType;
-  readonly nodes: readonly string[];
-  readonly delayMs: number;
-  readonly percent: number;
-  readonly kilobytes: number;
-}
+});
 
 /** Returns the links to and from `nodes`. */
 function linksOf(nodes: readonly string[], cluster: Cluster): Link[] {
@@ -156,11 +152,11 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   };
 }
 
-interface Degradation extends LinkFaultSettings {
+type Degradation = LinkFaultSettings & {
   readonly injector: NetworkFaults;
   readonly links: readonly Link[];
   readonly condition: LinkCondition;
-}
+};
 
 function withCounters({ fault, injector, links, condition }: Degradation): Pick<Fault, 'inject' | 'heal'> {
   const counter = trafficCounter(injector, fault, links);
@@ -228,11 +224,11 @@ function withPings(degradation: Degradation, cluster: Cluster): Pick<Fault, 'inj
  * Returns the size of each ping, in bytes. For the `bandwidth` fault, the messages are
  * sized to need about three times the bandwidth limit.
  */
-function pingBytes({ fault, kilobytes }: LinkFaultSettings): number {
-  if (fault !== 'bandwidth') {
+function pingBytes(target: LinkFaultSettings): number {
+  if (target.fault !== 'bandwidth') {
     return minPingBytes;
   }
-  return Math.min(maxPingBytes, Math.max(minPingBytes, Math.ceil(kilobytes * 15)));
+  return Math.min(maxPingBytes, Math.max(minPingBytes, Math.ceil(target.kilobytes * 15)));
 }
 
 /** Whether the pings show a problem during the fault that was absent before it. */
@@ -265,23 +261,22 @@ export function exponentialDelay(meanMs: number) {
   return { kind: 'exponential', minNs: 0, meanNs, maxNs: 10 * meanNs } as const;
 }
 
-function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettings, cluster: Cluster): LinkCondition {
-  const ratio = percent / 100;
-  switch (fault) {
+function toLinkCondition(target: LinkFaultSettings, cluster: Cluster): LinkCondition {
+  switch (target.fault) {
     case 'delay':
-      return { delay: exponentialDelay(delayMs) };
+      return { delay: exponentialDelay(target.delayMs) };
     case 'loss':
-      return { lossRatio: ratio };
+      return { lossRatio: target.percent / 100 };
     case 'duplicate':
-      return { duplicateRatio: ratio };
+      return { duplicateRatio: target.percent / 100 };
     case 'reorder':
-      return { reorderRatio: ratio };
+      return { reorderRatio: target.percent / 100 };
     case 'bandwidth':
-      return { bandwidthBytesPerS: kilobytes * 1000 };
+      return { bandwidthBytesPerS: target.kilobytes * 1000 };
     case 'drop-commits':
-      return { resetRatios: { [fault]: ratio }, acknowledgesCommit: commitDetector(cluster) };
+      return { resetRatios: { [target.fault]: target.percent / 100 }, acknowledgesCommit: commitDetector(cluster) };
     default:
-      return { resetRatios: { [fault]: ratio } };
+      return { resetRatios: { [target.fault]: target.percent / 100 } };
   }
 }
 

@@ -1,7 +1,7 @@
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { type Cluster, type NodeObservation, servingNodes } from '../../cluster/cluster.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
-import { leavesQuorum } from '../targets.ts';
+import { hitting } from '../targets.ts';
 
 /**
  * The signals that stop a node: `kill` stops it immediately, and `term` shuts it down gracefully.
@@ -71,8 +71,7 @@ export function createOutage(
   return {
     description: nodes.join(' '),
     effects: [{ kind: 'down', nodes, by }],
-    leavesQuorum: leavesQuorum(cluster, nodes),
-    hit: nodes,
+    ...hitting(cluster, nodes),
     inject,
     heal,
   };

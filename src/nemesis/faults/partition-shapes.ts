@@ -15,29 +15,26 @@ import type { Link } from '../../cluster/cluster.ts';
 export const shapes = ['halves', 'isolate-one', 'isolate-leader', 'one-way', 'bridge', 'ring', 'hosts'] as const;
 export type PartitionShape = (typeof shapes)[number];
 
-export function feasibleShapes(
-  nodeCount: number,
-  hostCount: number,
-  requested: readonly PartitionShape[] = shapes,
-): readonly PartitionShape[] {
-  return requested.filter((shape) => minNodes[shape] <= nodeCount && (shape !== 'hosts' || hostCount > 1));
+export function feasibleShapes(nodeCount: number, hostCount: number): readonly PartitionShape[] {
+  return shapes.filter((shape) => minNodes(shape) <= nodeCount && (shape !== 'hosts' || hostCount > 1));
 }
 
-export const minNodes: Readonly<Record<PartitionShape, number>> = {
-  halves: 2,
-  'isolate-one': 2,
-  'isolate-leader': 2,
-  'one-way': 2,
-  bridge: 3,
-  ring: 4,
-  hosts: 2,
-};
+const largerShapes: Partial<Record<PartitionShape, number>> = { bridge: 3, ring: 4 };
 
-type Groups = readonly (readonly string[])[];
+export function minNodes(shape: PartitionShape): number {
+  return largerShapes[shape] ?? 2;
+}
+
+export type Groups = readonly (readonly string[])[];
 
 /** Returns the nodes in `group`, and the others. */
 export function split(nodes: readonly string[], group: readonly string[]): Groups {
   return [nodes.filter((node) => group.includes(node)), nodes.filter((node) => !group.includes(node))];
+}
+
+/** The target of a partition that cuts these nodes off from all others. */
+export function isolationOf(nodes: readonly string[], all: readonly string[]) {
+  return { shape: nodes.length === 1 ? 'isolate-one' : 'halves', groups: split(all, nodes) };
 }
 
 export function cutLinks(shape: PartitionShape, groups: Groups): Link[] {
@@ -53,32 +50,21 @@ export function cutLinks(shape: PartitionShape, groups: Groups): Link[] {
   }
 }
 
-export function describePartition(shape: PartitionShape, groups: Groups): string {
+/** Returns a short description for tables and labels, and a sentence that says the same. */
+export function describePartition(shape: PartitionShape, groups: Groups): [description: string, title: string] {
   const labels = groups.map((group) => group.join(' '));
+  const lists = groups.map((group) => formatList(group));
   switch (shape) {
     case 'one-way':
-      return `${labels[0]} cannot send to ${labels[1]}`;
-    case 'bridge':
-      return `${labels.toSpliced(1, 1).join(' | ')}, bridged by ${labels[1]}`;
+      return [`${labels[0]} cannot send to ${labels[1]}`, `drop packets one way, from ${lists[0]} to ${lists[1]}`];
+    case 'bridge': {
+      const [sides, title] = describePartition('halves', groups.toSpliced(1, 1));
+      return [`${sides}, bridged by ${labels[1]}`, `${title}; all still reach ${lists[1]}`];
+    }
     case 'ring':
-      return `ring ${labels[0]}`;
+      return [`ring ${labels[0]}`, `let each node reach only its neighbors in the ring ${groups.flat().join(', ')}`];
     default:
-      return labels.join(' | ');
-  }
-}
-
-/** Says in a sentence what `describePartition` abbreviates for tables and labels. */
-export function partitionTitle(shape: PartitionShape, groups: Groups): string {
-  const labels = groups.map((group) => formatList(group));
-  switch (shape) {
-    case 'one-way':
-      return `drop packets one way, from ${labels[0]} to ${labels[1]}`;
-    case 'bridge':
-      return `${describeCut(groups.toSpliced(1, 1))}; all still reach ${labels[1]}`;
-    case 'ring':
-      return `let each node reach only its neighbors in the ring ${groups.flat().join(', ')}`;
-    default:
-      return describeCut(groups);
+      return [labels.join(' | '), describeCut(groups)];
   }
 }
 

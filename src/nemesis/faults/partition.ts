@@ -2,41 +2,28 @@
 // derives the links to cut. Counts of dropped packets show whether a partition took effect. In
 // containers, the harness also probes each cut link, to check that nothing gets through.
 
+import * as v from 'valibot';
 import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
-import {
-  counted,
-  type Fault,
-  type FaultTarget,
-  type NemesisContext,
-  type NemesisKind,
-  type NemesisOptions,
-} from '../nemesis.ts';
-import { allowedChoices, caseOption, parseChoice, randomChoiceOption } from '../options.ts';
-import {
-  isNodeList,
-  leavesQuorum,
-  moveFirst,
-  parseNodesOption,
-  TargetSelector,
-  unknownNodesError,
-} from '../targets.ts';
+import { counted, defineKind, type Fault, type NemesisContext, type NemesisOptions } from '../nemesis.ts';
+import { allowedChoices, caseOption, randomChoiceOption } from '../options.ts';
+import { leavesQuorum, moveFirst, nodeList, parseNodesOption, TargetSelector } from '../targets.ts';
 import {
   connectivity,
   cutLinks,
   describePartition,
   feasibleShapes,
+  type Groups,
   minNodes,
   type PartitionShape,
-  partitionTitle,
   shapes,
   split,
 } from './partition-shapes.ts';
 
 /** The nemesis that cuts links so that some nodes cannot communicate with others. */
-export const partition: NemesisKind = {
+export const partition = defineKind({
   name: 'partition',
   summary: 'drops all packets on some links between nodes, in one or both directions',
   options: {
@@ -44,7 +31,10 @@ export const partition: NemesisKind = {
     nodes: 'the nodes to isolate, such as n2 or n2+n3; with shape=one-way they still receive messages',
     ...caseOption,
   },
-  stopsNodes: true,
+  participle: 'cut off',
+  traits: () => ({ stopsBy: 'cut' }),
+  target: (cluster) =>
+    v.object({ shape: v.picklist(shapes), groups: v.array(nodeList(cluster, 0)) as v.GenericSchema<Groups> }),
   create: (options, context) => {
     const namedSide = parseSide(options, context);
     const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context);
@@ -70,7 +60,7 @@ export const partition: NemesisKind = {
   needsMultipleNodes: true,
   createFault,
   randomOptions: (random, nodeCount) => randomChoiceOption(random, 'shape', feasibleShapes(nodeCount, 1)),
-};
+});
 
 /**
  * Returns the nodes named by the `nodes` option, which form one side of the partition. Returns
@@ -81,7 +71,7 @@ function parseSide(options: NemesisOptions, context: NemesisContext) {
   if (nodes === undefined) {
     return undefined;
   }
-  const shape = options.get('shape') ?? 'halves';
+  const shape = options['shape'] ?? 'halves';
   if ((shape === 'halves' || shape === 'one-way') && nodes.length < context.nodes.length) {
     return { shape, nodes } as const;
   }
@@ -91,9 +81,9 @@ function parseSide(options: NemesisOptions, context: NemesisContext) {
 }
 
 function parseShapes(options: NemesisOptions, context: NemesisContext): readonly PartitionShape[] {
-  const nodeCount = context.nodes.length;
   const chosen = allowedChoices(options, 'shape', shapes);
-  const feasible = feasibleShapes(nodeCount, context.hosts?.length ?? 1, chosen);
+  const isChosen = (shape: PartitionShape) => chosen.includes(shape);
+  const feasible = feasibleShapes(context.nodes.length, context.hosts?.length ?? 1).filter(isChosen);
   if (feasible.length > 0) {
     return feasible;
   }
@@ -104,13 +94,13 @@ function parseShapes(options: NemesisOptions, context: NemesisContext): readonly
       remedy: 'Use --kubernetes with pods on several machines, or use another shape.',
     });
   }
-  throw new UsageError('bad-nemesis', `nemesis partition: shape ${shape} requires at least ${minNodes[shape]} nodes`, {
+  throw new UsageError('bad-nemesis', `nemesis partition: shape ${shape} requires at least ${minNodes(shape)} nodes`, {
     remedy: 'Add nodes (--nodes 5), or use another shape.',
   });
 }
 
 interface ChosenGroups {
-  readonly groups: readonly (readonly string[])[];
+  readonly groups: Groups;
   /** A remark for the report, set if no leader was found and another node was isolated instead. */
   readonly note?: string;
 }
@@ -150,12 +140,7 @@ async function chooseGroups(
   }
 }
 
-function createFault({ shape: name, groups }: FaultTarget, cluster: Cluster): Fault {
-  const shape = parseChoice(name, shapes, 'shape');
-  if (!Array.isArray(groups) || !groups.every((group) => isNodeList(group, cluster))) {
-    throw unknownNodesError(groups, cluster);
-  }
-
+function createFault({ shape, groups }: { shape: PartitionShape; groups: Groups }, cluster: Cluster): Fault {
   const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
   const { isolated: hit, hub } = connectivity(cluster.nodes, links);
   const probe = cluster.partitions.probe?.bind(cluster.partitions);
@@ -163,10 +148,11 @@ function createFault({ shape: name, groups }: FaultTarget, cluster: Cluster): Fa
   // two sides, the cluster is not expected to make progress: only the middle node reaches a
   // majority, and its log may be too old for it to be elected.
   const isStar = shape === 'bridge' && groups.length > 3;
+  const [description, title] = describePartition(shape, groups);
 
   return {
-    description: describePartition(shape, groups),
-    title: partitionTitle(shape, groups),
+    description,
+    title,
     verb: (shape === 'isolate-leader' || shape === 'isolate-one') && hit.length === 1 ? 'isolate' : undefined,
     effects: [{ kind: 'cut', links, shape }],
     leavesQuorum: !isStar && leavesQuorum(cluster, hit, links),

@@ -1,10 +1,11 @@
+import * as v from 'valibot';
 import { UsageError } from '../../base/errors.ts';
 import type { Cluster, NodeObservation, PauseMethod } from '../../cluster/cluster.ts';
-import type { Evidence, Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, caseOption, parseChoice, ShuffledCycle } from '../options.ts';
-import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
+import { defineKind, type Evidence, type Fault } from '../nemesis.ts';
+import { allowedChoices, caseOption, ShuffledCycle } from '../options.ts';
+import { hitting, nodeChooser, nodeList, randomTargetOption, targetOption } from '../targets.ts';
 import { isProbed } from './outage.ts';
-import { createThreadPause, maxLine } from './thread-pause.ts';
+import { createThreadPause, maxLine, validateThreadPause } from './thread-pause.ts';
 
 const methods = ['freezer', 'signal'] as const satisfies readonly PauseMethod[];
 
@@ -12,7 +13,7 @@ const methods = ['freezer', 'signal'] as const satisfies readonly PauseMethod[];
  * The nemesis that suspends processes and resumes them later. They keep their memory and
  * connections, and do not notice that time has passed.
  */
-export const pause: NemesisKind = {
+export const pause = defineKind({
   name: 'pause',
   summary: 'suspends nodes, like a long garbage collection, and resumes them',
   options: {
@@ -21,9 +22,20 @@ export const pause: NemesisKind = {
       'freezer (the cgroup freezer) or signal (SIGSTOP), which alternate by default; thread (Docker only): one thread waits at a log line or a file operation, while the others run',
     ...caseOption,
   },
-  stopsNodes: true,
+  participle: 'paused',
+  traits: ({ method }) => ({
+    stopsBy: 'suspension',
+    holdsThread: method === 'thread',
+    needsOwnContainer: method === 'thread' || method === 'freezer',
+  }),
+  validate: validateThreadPause,
+  target: (cluster) =>
+    v.variant('method', [
+      v.object({ method: v.picklist(methods), nodes: nodeList(cluster) }),
+      v.object({ method: v.literal('thread'), nodes: nodeList(cluster), line: v.pipe(v.number(), v.minValue(1)) }),
+    ]),
   create: (options, context) => {
-    const targets = new NodeTargets(options, 'pause', context);
+    const choose = nodeChooser(options, 'pause', context);
     const cycle = new ShuffledCycle(
       allowedChoices(options, 'method', [...methods, 'thread'] as const, methods),
       context.random,
@@ -38,16 +50,16 @@ export const pause: NemesisKind = {
     return async (cluster, first) => {
       const preferred = cycle.next();
       if (preferred === 'thread') {
-        return { ...(await targets.choose(cluster, first)), method: preferred, line: lines.next() };
+        return { ...(await choose(cluster, first)), method: preferred, line: lines.next() };
       }
       const method = cluster.pauseMethods.includes(preferred) ? preferred : cluster.pauseMethods[0];
       // This cannot be checked earlier: the supported methods are known once the cluster runs.
-      if (method !== preferred && options.get('method') === preferred) {
+      if (method !== preferred && options['method'] === preferred) {
         throw new UsageError('bad-option', `pause:method=${preferred} does not work on this engine`, {
           remedy: `Omit the method, or use method=${method}. See \`raft-chaos doctor\`.`,
         });
       }
-      const { target, ...chosen } = await targets.choose(cluster, first);
+      const { target, ...chosen } = await choose(cluster, first);
       return { target, method, ...chosen };
     };
   },
@@ -55,27 +67,20 @@ export const pause: NemesisKind = {
   // services, which cannot be paused by a signal. Other nodes fall back to SIGSTOP.
   features: () => ['freezer'],
   usesBreakpoints: ({ method }) => method === 'thread',
-  isInjectable: ({ pauseMethods, breakpoints }, options) => {
-    const method = options.get('method');
-    return method === 'thread'
-      ? Boolean(breakpoints?.holdThread)
-      : method !== 'signal' || pauseMethods.includes(method);
-  },
+  isInjectable: ({ pauseMethods, breakpoints }, { method }) =>
+    method === 'thread' ? Boolean(breakpoints?.holdThread) : method !== 'signal' || pauseMethods.includes(method),
   createFault: (target, cluster) =>
-    target['method'] === 'thread' ? createThreadPause(target, cluster) : createFault(target, cluster),
+    target.method === 'thread' ? createThreadPause(target, cluster) : createFault(target.nodes, target.method, cluster),
   randomOptions: randomTargetOption,
-};
+});
 
-function createFault(target: FaultTarget, cluster: Cluster): Fault {
-  const method = parseChoice(target['method'], methods, 'method');
-  const nodes = targetedNodes(target, cluster);
+function createFault(nodes: readonly string[], method: PauseMethod, cluster: Cluster): Fault {
   let isProven = false;
   return {
     description: `${nodes.join(' ')} (${method === 'freezer' ? 'like docker pause' : 'with SIGSTOP'})`,
     verb: 'pause',
     effects: [{ kind: 'paused', nodes }],
-    leavesQuorum: leavesQuorum(cluster, nodes),
-    hit: nodes,
+    ...hitting(cluster, nodes),
     inject: async () => {
       const injected = await inject(cluster, nodes, method);
       isProven = injected.effective;

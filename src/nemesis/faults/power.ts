@@ -1,17 +1,26 @@
+import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { abbreviate } from '../../base/format.ts';
 import type { DiscardedChange, PowerCutFiles } from '../../base/ports/conditions.ts';
 import { describeLoss } from '../../checker/health/power-cuts.ts';
 import type { Cluster, PowerFaults } from '../../cluster/cluster.ts';
-import type { Evidence, Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
-import { parseChoice, parseNumberOption } from '../options.ts';
-import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
+import { defineKind, type Evidence, type Fault, type NemesisOptions, type TargetOf } from '../nemesis.ts';
+import { allowedChoices, parseNumberOption } from '../options.ts';
+import { nodeChooser, onNodes, randomTargetOption, targetOption } from '../targets.ts';
 import { createOutage } from './outage.ts';
+
+const fileChoices = ['data', 'all'] as const satisfies readonly PowerCutFiles[];
+
+const targetSchema = (cluster: Cluster) =>
+  onNodes(cluster, {
+    call: v.optional(v.union([v.number(), v.literal('tear')])),
+    files: v.optional(v.picklist(fileChoices), 'data'),
+  });
 
 /**
  * The nemesis that cuts power to nodes. Like `kill`, except that unsynced writes are lost or torn.
  */
-export const power: NemesisKind = {
+export const power = defineKind({
   name: 'power',
   summary: 'cuts the power of nodes, so that unsynced writes are lost or torn, and restarts them afterwards',
   options: {
@@ -20,37 +29,36 @@ export const power: NemesisKind = {
     files:
       "which files can lose writes in Docker: data (the default) spares the image's own files, and all includes them",
   },
-  stopsNodes: true,
+  traits: ({ call }) => ({
+    stopsBy: 'crash',
+    hasCrashPoints: call !== undefined,
+    needsOwnContainer: true,
+    simulatedOption: call === 'tear' ? 'call=tear' : undefined,
+  }),
+  target: targetSchema,
   create: (options, context) => {
-    const choose = nodeTargetChooser(options, 'power', context);
-    const call = parseCall(options.get('call'));
-    const files = options.has('files') ? { files: parseFiles(options.get('files')) } : {};
-    return async (cluster, first, turn = 1) => {
-      const target = { ...(await choose(cluster, first)), ...files };
-      if (call === null) {
-        return target;
-      }
+    const choose = nodeChooser(options, 'power', context);
+    const call = parseCall(options);
+    const [files] = allowedChoices(options, 'files', fileChoices, []);
+    return async (cluster, first, turn = 1) => ({
+      ...(await choose(cluster, first)),
+      ...(files && { files }),
       // `turn` numbers the faults from 1, so `call=3` cuts before the 3rd call, then the 4th, etc.
-      return { ...target, call: call === 'tear' ? call : call + turn - 1 };
-    };
+      ...(call && { call: call === 'tear' ? call : call + turn - 1 }),
+    });
   },
   needsDiskFaults: true,
   features: () => ['packet-filter'],
   isInjectable: ({ power: faults }) => faults !== null,
   createFault,
   randomOptions: randomTargetOption,
-};
-
-const parseFiles = (value: unknown) => parseChoice<PowerCutFiles>(value, ['data', 'all'], 'files');
+});
 
 /** The disk call that a cut precedes: the n-th from now, or a sync whose write can be torn. */
 type CrashPoint = number | 'tear';
 
-function parseCall(text: string | undefined): CrashPoint | null {
-  if (text === undefined) {
-    return null;
-  }
-  return text === 'tear' ? text : Math.floor(parseNumberOption('power', 'call', text, 1, 1_000_000));
+function parseCall({ call }: NemesisOptions): CrashPoint | undefined {
+  return call === undefined || call === 'tear' ? call : Math.floor(parseNumberOption('power', 'call', call, 1, 1e6));
 }
 
 /** Returns how long to wait for a node to make its `call`-th disk call, in milliseconds. */
@@ -62,13 +70,10 @@ function callTimeoutMs(call: CrashPoint, { timeScale }: Cluster): number {
  * Creates a fault that cuts power to all of `nodes` simultaneously. If `call` is set, the cut
  * happens just before the first listed node makes its `call`-th disk call.
  */
-function createFault(target: FaultTarget, cluster: Cluster): Fault {
-  const nodes = targetedNodes(target, cluster);
-  const call = typeof target['call'] === 'number' || target['call'] === 'tear' ? target['call'] : null;
-  const files = parseFiles(target['files'] ?? 'data');
+function createFault({ nodes, call, files }: TargetOf<typeof targetSchema>, cluster: Cluster): Fault {
   const faults = present(cluster.power, 'the backend supports this fault');
   const [first = '', ...others] = nodes;
-  const timeoutMs = call === null ? 0 : callTimeoutMs(call, cluster);
+  const timeoutMs = call === undefined ? 0 : callTimeoutMs(call, cluster);
   /**
    * With `call`, one request cuts the power of all nodes. This is that request, once it was made.
    * It resolves to a description of the disk call that the cut preceded, or to null if the first
@@ -79,7 +84,7 @@ function createFault(target: FaultTarget, cluster: Cluster): Fault {
   const spared = new Map<string, readonly string[]>();
 
   const outage = createOutage(nodes, cluster, 'power', async (node) => {
-    if (call !== null) {
+    if (call !== undefined) {
       stoppedAt ??=
         call === 'tear'
           ? present(faults.cutBeforeTearableSync, 'call=tear requires a simulation')(first, timeoutMs, others)
@@ -94,7 +99,7 @@ function createFault(target: FaultTarget, cluster: Cluster): Fault {
     const injected = await outage.inject(name);
     const discarded = await takeDiscarded(faults, nodes);
     const diskCall = await stoppedAt;
-    const crashPoint = call === null ? [] : [`${first}: ${describeCrashPoint(call, diskCall, timeoutMs)}`];
+    const crashPoint = call === undefined ? [] : [`${first}: ${describeCrashPoint(call, diskCall, timeoutMs)}`];
     const losses = nodes.map((node) => describeLoss(node, discarded[node]!) + describeSpared(spared.get(node)));
     return {
       ...injected,

@@ -17,7 +17,7 @@ import type { Maintenance } from '../../cluster/maintenance.ts';
 import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
-import { leavesQuorum } from '../targets.ts';
+import { hitting } from '../targets.ts';
 import { hasExitedByItself } from './outage.ts';
 import { isServing } from './rolling.ts';
 
@@ -42,8 +42,7 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
     description: `wipe ${node}: it is ${isRunning ? 'removed' : 'killed, removed'}, wiped and added`,
     title: `remove ${node} from the cluster, erase its data, and add it back`,
     effects: [{ kind: 'reconfigured', nodes: [node] }],
-    leavesQuorum: leavesQuorum(cluster, [node]),
-    hit: [node],
+    ...hitting(cluster, [node]),
 
     inject: async () => {
       await finishReplacement(cluster, after(joinTimeoutMs));

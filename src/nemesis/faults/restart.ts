@@ -1,20 +1,23 @@
-import { UsageError } from '../../base/errors.ts';
+import * as v from 'valibot';
 import { formatList } from '../../base/format.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { plannedNodes } from '../../cluster/membership.ts';
-import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
-import { targetedNodes } from '../targets.ts';
+import { defineKind, type Fault, requirePort, type TargetOf } from '../nemesis.ts';
+import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
+import { onNodes } from '../targets.ts';
 import { signals, stopNode } from './outage.ts';
 import { orderLeaderLast, rollingRestart } from './rolling.ts';
 
 const addressChoices = ['new', 'same'] as const;
 
+const targetSchema = (cluster: Cluster) =>
+  onNodes(cluster, { signal: v.picklist(signals), addresses: v.picklist(addressChoices) });
+
 /**
  * The nemesis that performs a rolling restart of all nodes, as if to roll out a new configuration.
  * In a simulation, the nodes may come back at new addresses.
  */
-export const restart: NemesisKind = {
+export const restart = defineKind({
   name: 'restart',
   impact: 'planned-change',
   summary:
@@ -23,6 +26,7 @@ export const restart: NemesisKind = {
     signal: `one of ${signals.join(', ')} (default: both in turn); term shuts nodes down gracefully`,
     addresses: `one of ${addressChoices.join(', ')} (default: both in turn); with new, nodes return at new addresses, which only a simulation supports`,
   },
+  target: targetSchema,
   create: (options, { random }) => {
     const addresses = new ShuffledCycle(allowedChoices(options, 'addresses', addressChoices), random);
     const signal = new ShuffledCycle(allowedChoices(options, 'signal', signals), random);
@@ -33,21 +37,13 @@ export const restart: NemesisKind = {
       return { nodes, addresses: addressMode, signal: signal.next() };
     };
   },
-  isInjectable: ({ addresses }, options) => addresses !== null || options.get('addresses') !== 'new',
+  isInjectable: ({ addresses }, options) => addresses !== null || options['addresses'] !== 'new',
   createFault,
   randomOptions: (random) => randomChoiceOption(random, 'addresses', addressChoices),
-};
+});
 
-function createFault(target: FaultTarget, cluster: Cluster): Fault {
-  const nodes = targetedNodes(target, cluster);
-  const signal = parseChoice(target['signal'], signals, 'signal');
-  const addresses = target['addresses'] === 'new' && cluster.addresses;
-  if (addresses === null) {
-    throw new UsageError('bad-plan', `the backend ${cluster.backend} cannot change node addresses`, {
-      remedy: 'Replay the run in a simulation: --backend sim.',
-    });
-  }
-
+function createFault({ nodes, signal, ...target }: TargetOf<typeof targetSchema>, cluster: Cluster): Fault {
+  const addresses = target.addresses === 'new' && requirePort(cluster.addresses, 'change node addresses', 'sim');
   const restarted = { kind: 'restarted', nodes, by: signal } as const;
   const order = nodes.length > 1 ? ', one at a time' : '';
   return {

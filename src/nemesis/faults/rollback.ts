@@ -8,8 +8,8 @@ import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
-import type { Fault } from '../nemesis.ts';
-import { leavesQuorum } from '../targets.ts';
+import { type Fault, type NemesisSpec, type RunOutline, requirePort } from '../nemesis.ts';
+import { hitting } from '../targets.ts';
 
 /**
  * How long the node stays down, so that the acknowledgements that it sent before the rollback reach
@@ -17,26 +17,29 @@ import { leavesQuorum } from '../targets.ts';
  */
 const downtimeMs = 200;
 
+/** A rollback loses synced writes, so it must be the only fault of its run. */
+export function validateRollback({ options }: NemesisSpec, { nemeses }: RunOutline): void {
+  if (options['fault'] === 'rollback' && (nemeses.length > 1 || !('at' in options))) {
+    const message =
+      '--nemesis disk:fault=rollback must be the only fault of its run, or a correct system may lose data';
+    throw new UsageError('bad-option', message, { remedy: 'Give it a time with at=, and omit other nemeses.' });
+  }
+}
+
 export async function followersOf(cluster: Cluster): Promise<readonly string[]> {
   const leader = await cluster.view.leader('normal');
   return servingNodes(cluster).filter((node) => node !== leader);
 }
 
 export function createRollback(node: string, cluster: Cluster): Fault {
-  const copyDisk = cluster.disks?.copy;
-  if (copyDisk === undefined) {
-    throw new UsageError('bad-plan', `the backend ${cluster.backend} cannot roll disks back`, {
-      remedy: 'Replay the run in a simulation: --backend sim.',
-    });
-  }
+  const copyDisk = requirePort(cluster.disks?.copy, 'roll disks back', 'sim');
   let copy: { readonly status: ReportedStatus | null; readonly startCount: number; restore(): void } | undefined;
 
   return {
     description: `rollback on ${node}`,
     title: `replace the disk of ${node} with an earlier copy`,
     effects: [{ kind: 'faulty-disk', nodes: [node] }],
-    leavesQuorum: leavesQuorum(cluster, [node]),
-    hit: [node],
+    ...hitting(cluster, [node]),
 
     inject: async () => {
       const status = await cluster.view.status(node, 'normal');

@@ -11,9 +11,7 @@ import { UsageError } from '../../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Watch } from '../../cluster/breakpoints.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { counted, type Evidence, type Fault, type FaultTarget } from '../nemesis.ts';
-import { parseNumberOption } from '../options.ts';
-import { targetedNodes } from '../targets.ts';
+import { counted, type Evidence, type Fault, type NemesisSpec, type RunOutline, requirePort } from '../nemesis.ts';
 
 /**
  * The thread stops at the n-th log line after the fault begins. This is the largest n, and about
@@ -23,20 +21,23 @@ export const maxLine = 8;
 const lineTimeoutMs = 3000;
 const pollIntervalMs = 50;
 
-export function pausesThread({ name, options }: { name: string; options: Readonly<Record<string, string>> }): boolean {
-  return name === 'pause' && options['method'] === 'thread';
+export function validateThreadPause({ options: { method } }: NemesisSpec, run: RunOutline): void {
+  if (method === 'thread' && !run.runsProcesses) {
+    const remedy = 'Use that backend, or omit method=thread. Simulated nodes have no threads.';
+    throw new UsageError('wrong-backend', '--nemesis pause:method=thread requires --backend docker', { remedy });
+  }
+  // The thread is held in a system call, and meanwhile the kernel cannot suspend its process.
+  const rival = run.nemeses.find((other) => other.mayPause || (other.stopsBy === 'suspension' && !other.holdsThread));
+  if (method === 'thread' && rival !== undefined) {
+    const message = `--nemesis pause:method=thread cannot run with ${rival.name}, which suspends whole processes`;
+    throw new UsageError('bad-option', message, { remedy: 'Give each a run of its own with --nemesis.' });
+  }
 }
 
-export function createThreadPause(target: FaultTarget, cluster: Cluster): Fault {
+export function createThreadPause(target: { nodes: readonly string[]; line: number }, cluster: Cluster): Fault {
   const { breakpoints, clock } = cluster;
-  const nodes = targetedNodes(target, cluster);
-  const nth = parseNumberOption('pause', 'line', String(target['line']), 1, maxLine);
-  const holdThread = breakpoints?.holdThread;
-  if (!holdThread) {
-    throw new UsageError('bad-plan', 'this cluster cannot pause single threads', {
-      remedy: 'Use --backend docker with --nemesis pause:method=thread.',
-    });
-  }
+  const { nodes, line: nth } = target;
+  const holdThread = requirePort(breakpoints?.holdThread, 'pause single threads', 'docker');
 
   // For each node, its breakpoint, and the system call at which a thread has stopped.
   const watches = new Map<string, Watch>();

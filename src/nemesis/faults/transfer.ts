@@ -1,10 +1,11 @@
+import * as v from 'valibot';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { plannedNodes, runAdmin, wasDeclined } from '../../cluster/membership.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { actionLogOf } from '../actions/action-log.ts';
-import type { Fault, NemesisContext, NemesisKind } from '../nemesis.ts';
+import { defineKind, type Fault, type NemesisContext } from '../nemesis.ts';
 import { parseNumberOption } from '../options.ts';
-import { targetedNodes } from '../targets.ts';
+import { nodeList, nodeOf } from '../targets.ts';
 import { sendSingleRequest } from './single-request.ts';
 
 /** The value of `term` in a node's status if the system does not report terms. */
@@ -16,27 +17,26 @@ const pollIntervalMs = 20;
  * The nemesis that transfers leadership from node to node. It breaks nothing, so clients should
  * notice no more than a short delay.
  */
-export const transfer: NemesisKind = {
+export const transfer = defineKind({
   name: 'transfer',
   needsLeader: true,
   impact: 'planned-change',
   summary: 'transfers the leadership to another random voter, several times in a row',
   options: { hops: 'number of consecutive transfers, from 1 to 20 (default: 3)' },
   needsMultipleNodes: true,
+  target: (cluster) => v.object({ nodes: nodeList(cluster), via: v.optional(nodeOf(cluster)) }),
   create: (options, context) => {
-    const hops = Math.round(parseNumberOption('transfer', 'hops', options.get('hops') ?? '3', 1, 20));
+    const hops = Math.round(parseNumberOption('transfer', 'hops', options['hops'] ?? '3', 1, 20));
     return async (cluster) => ({ nodes: await chooseTransferees(hops, cluster, context) });
   },
   missingField: ({ actions }) => (actions?.transferLeadership ? null : 'actions.transferLeadership'),
-  createFault: (target, cluster) => {
-    const nodes = targetedNodes(target, cluster);
+  createFault: ({ nodes, via }, cluster) => {
     const fault = createFault(nodes, cluster);
-    if (target['via'] === undefined) {
+    if (via === undefined) {
       return fault;
     }
     // An episode or a hard case sets `via` to the leader, and may keep the transfer from
     // completing. So send that node a single request, and do not wait for a new leader.
-    const via = targetedNodes({ nodes: [target['via']] }, cluster)[0]!;
     return {
       ...fault,
       title: `ask ${via} to ${fault.title}`,
@@ -44,7 +44,7 @@ export const transfer: NemesisKind = {
     };
   },
   randomOptions: (random) => ({ hops: String(random.pick([1, 3, 10])) }),
-};
+});
 
 /**
  * Chooses random nodes to transfer leadership to, never the same node twice in a row. If the leader

@@ -5,11 +5,11 @@ import { seededRandom } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import type { HardCaseStep } from '../../history/episode.ts';
 import type { HardCaseValue } from '../../history/event-values.ts';
-import { split } from '../faults/partition-shapes.ts';
+import { isolationOf } from '../faults/partition-shapes.ts';
 import type { FaultTarget } from '../nemesis.ts';
 import type { ActiveFault, Injection } from '../player/faults.ts';
 import type { Stage } from '../player/stage.ts';
-import { hardCases } from './cases.ts';
+import { hardCases, lendsFaults } from './cases.ts';
 import { type CaseContext, type CaseFault, type CaseNemesis, missed } from './hard-case.ts';
 
 /** Injects a fault through the player. `leader` is recorded with it. */
@@ -46,7 +46,7 @@ function contextOf(
   inject: Inject,
 ): CaseContext {
   const { deps, countdown, watch, faults } = stage;
-  const { cluster, load, mayKill, mayKillAll } = deps;
+  const { cluster, load, nemeses, mayKillAll } = deps;
   const random = seededRandom(seed);
   const [first, ...others] = random.shuffle(watch.except(initial.node));
 
@@ -62,13 +62,10 @@ function contextOf(
   };
   const targetOf = (kind: CaseNemesis, nodes: readonly string[]): FaultTarget => {
     if (kind === 'partition') {
-      return { shape: nodes.length === 1 ? 'isolate-one' : 'halves', groups: split(cluster.nodes, nodes) };
+      return isolationOf(nodes, cluster.nodes);
     }
-    return {
-      target: 'named',
-      nodes,
-      ...(kind === 'kill' ? { signal: 'kill' } : { method: random.pick(cluster.pauseMethods) }),
-    };
+    const manner = kind === 'kill' ? { signal: 'kill' } : { method: random.pick(cluster.pauseMethods) };
+    return { target: 'named', nodes, ...manner };
   };
 
   return {
@@ -77,7 +74,7 @@ function contextOf(
     initial,
     followers: [present(first, 'a follower'), ...others],
     minorityCount: Math.floor((watch.nodes.length - 1) / 2),
-    mayKill,
+    mayKill: nemeses.some(({ spec }) => lendsFaults([spec], 'kill')),
     mayKillAll,
     random,
     watch,

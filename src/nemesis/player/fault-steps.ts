@@ -7,7 +7,7 @@ import { type EpisodeStep, type FaultStepKind, faultSteps, type RoleStep } from 
 import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { kindOf, type SystemKind } from '../../system/kind.ts';
-import { split } from '../faults/partition-shapes.ts';
+import { isolationOf, split } from '../faults/partition-shapes.ts';
 import type { FaultTarget, NemesisSpec } from '../nemesis.ts';
 
 /** The state of the cluster when a step is taken. */
@@ -46,9 +46,7 @@ export const faultStepTable: Readonly<Record<FaultStepKind, StepDefinition>> = {
   isolate: {
     nemesis: 'partition',
     effect: 'cut',
-    targets: ({ cluster, nodes }) => [
-      { shape: nodes.length === 1 ? 'isolate-one' : 'halves', groups: split(cluster.nodes, nodes) },
-    ],
+    targets: ({ cluster, nodes }) => [isolationOf(nodes, cluster.nodes)],
   },
   'cut-inbound': partialCut('one-way', ({ cluster, nodes }) => split(cluster.nodes, nodes).toReversed()),
   'cut-outbound': partialCut('one-way', ({ cluster, nodes }) => split(cluster.nodes, nodes)),

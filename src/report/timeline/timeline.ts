@@ -8,6 +8,7 @@
 import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
 import { eventsOf } from '../../history/events.ts';
+import { colouredKinds } from '../../nemesis/spec.ts';
 import type { AnalyzedHistory } from '../input.ts';
 import type { TimeRange as Period } from './lane-segments.ts';
 import { findFinalFaults, findPhases, type Phase } from './phases.ts';
@@ -75,12 +76,6 @@ export interface AnomalyMark {
    */
   readonly atNs: number;
 }
-
-/**
- * Each of these kinds of fault has the same colour in every report: `--fault-0` in the stylesheet,
- * and so on. All other kinds share one more colour.
- */
-const colouredKinds = 'partition kill pause network clock power disk membership transfer restart upgrade'.split(' ');
 
 /**
  * If there are more anomalies than this, the run is divided into this many intervals, each with at

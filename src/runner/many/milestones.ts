@@ -4,7 +4,7 @@
 import { eventsOf } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { membership } from '../../nemesis/faults/membership.ts';
+import { nemesisSpec, traitsOf } from '../../nemesis/spec.ts';
 import type { SystemKind } from '../../system/kind.ts';
 
 /**
@@ -27,7 +27,8 @@ export type Milestone =
 export function milestonesOf(history: readonly Operation[]): Milestone[] {
   const events = history.filter(({ process }) => process === 'nemesis');
   const roles = eventsOf(events, 'node-role').map(({ value }) => value);
-  const changes = events.filter((event) => faultEventOf(event)?.nemesis === membership.name).map(evidenceOf);
+  const isChange = (event: Operation) => traitsOf(nemesisSpec(faultEventOf(event)?.nemesis ?? '')).changesMembers;
+  const changes = events.filter(isChange).map(evidenceOf);
   const milestones = [
     ...eventsOf(events, 'reached').map(({ value }) => value),
     new Set(roles.map(({ node }) => node)).size > 1 && 'replicas',

@@ -13,7 +13,7 @@ import { describeUnavailable } from '../../controller/scenarios/unavailable-faul
 import type { Signature } from '../../controller/signature.ts';
 import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
 import { isEarlyEnd } from '../../history/early-end.ts';
-import { nemesisKinds } from '../../nemesis/spec.ts';
+import { nemesisKinds, traitsOf } from '../../nemesis/spec.ts';
 import { describeUnlisted } from '../../report/digest.ts';
 import type { CheckedRun, FailedRun, RunResult } from '../run-result.ts';
 import type { ErrorJson } from '../status.ts';
@@ -255,7 +255,7 @@ function effectsOf({ scenario, nemeses, given }: RunSpec, { faults }: Results): 
   const named = nemesisKinds.filter((kind) => given.nemeses.some(({ name }) => name === kind.name));
   const kinds = new Set([...named.map(({ name }) => name), ...faults.map(({ nemesis }) => nemesis)]);
   const entries = [...kinds].map((kind) => {
-    const targets = new Set(nemeses.filter(({ name }) => name === kind).map(({ options }) => options['nodes']));
+    const targets = new Set(nemeses.filter(({ name }) => name === kind).map((spec) => traitsOf(spec).nodes?.join('+')));
     const isLimited = scenario !== 'timed' && targets.size === 1 && !targets.has(undefined);
     const tookEffect = faults.some(({ nemesis, effective }) => nemesis === kind && effective);
     return [isLimited ? `${kind} (${[...targets]})` : kind, tookEffect];

@@ -20,7 +20,7 @@ import type { RunRequest } from '../../controller/spec/run-request.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { expectedLoadMs } from '../../controller/spec/run-spec.ts';
 import { describeServers } from '../../controller/spec/servers.ts';
-import { formatNemeses, nemesisKinds } from '../../nemesis/spec.ts';
+import { formatNemeses, namedCases, nemesisKinds } from '../../nemesis/spec.ts';
 import { kindOf } from '../../system/kind.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
@@ -149,8 +149,7 @@ function plannedSituations(specs: readonly RunSpec[], workloads: readonly string
   const faults = nemesisKinds.filter((kind) =>
     specs.some(({ nemeses }) => nemeses.some(({ name }) => name === kind.name)),
   );
-  // The nemesis option `case=a+b` names the hard cases to run.
-  const cases = specs.flatMap(({ nemeses }) => nemeses.flatMap(({ options }) => options['case']?.split('+') ?? []));
+  const cases = specs.flatMap(({ nemeses }) => nemeses.flatMap(namedCases));
   return [
     ...workloads.map((name): Situation => ({ kind: 'workload', name })),
     ...faults.map(({ name }): Situation => ({ kind: 'fault', name })),

@@ -4,6 +4,7 @@ import type { FaultRecord } from '../../../src/checker/verdict.ts';
 import type { Link } from '../../../src/cluster/cluster.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { cutLinks } from '../../../src/nemesis/faults/partition-shapes.ts';
+import { nemesisKinds } from '../../../src/nemesis/spec.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 
@@ -85,6 +86,11 @@ it('counts every node that lost a link in a ring or a bridge as cut off', () => 
   expect(warnings(cutLinks('bridge', [['n2'], ['n1', 'n3'], ['n4', 'n5']]))).toEqual(['n1 and n3 were never cut off']);
 });
 
-function sentencesOf(...args: Parameters<typeof coverageWarnings>): string[] {
-  return coverageWarnings(...args).map(({ sentence }) => sentence);
+function sentencesOf(
+  nemeses: string[],
+  nodes: readonly string[],
+  faults: readonly FaultRecord[],
+  history: readonly Operation[],
+): string[] {
+  return coverageWarnings(nemeses, nodes, faults, history, nemesisKinds).map(({ sentence }) => sentence);
 }

@@ -48,7 +48,7 @@ describe('a clock fault that is measured by requests, as in Docker', () => {
     withFault([change], async (fault) => expect(await fault.inject('fault')).toMatchObject({ effective: false }), noop),
   );
 
-  it.each([{ rate: 1 }, { rate: 1.001 }, { jumpMs: 0 }, { jumpMs: 1 }, {}])(
+  it.each([{ rate: 1 }, { rate: 1.001 }, { jumpMs: 0 }, { jumpMs: 1 }])(
     '%j is ineffective although it matches the request',
     (change) =>
       withFault([change], async (fault) => expect(await fault.inject('fault')).toMatchObject({ effective: false })),

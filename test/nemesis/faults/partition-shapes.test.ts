@@ -7,7 +7,6 @@ import {
   cutLinks,
   describePartition,
   type PartitionShape,
-  partitionTitle,
 } from '../../../src/nemesis/faults/partition-shapes.ts';
 import { createNemesis, parseNemesis } from '../../../src/nemesis/spec.ts';
 
@@ -64,7 +63,7 @@ it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Conn
   const cut = cutLinks(shape, groups);
   expect(reachability(cut)).toEqual(reachable);
   expect(connectivity(nodes, cut)).toEqual(expected);
-  expect(describePartition(shape, groups)).toBe(description);
+  expect(describePartition(shape, groups)[0]).toBe(description);
 });
 
 it.each<[PartitionShape, string, string]>([
@@ -73,7 +72,7 @@ it.each<[PartitionShape, string, string]>([
   ['bridge', 'n1 | n5 | n2 | n3', 'cut off n1, n2 and n3 from each other; all still reach n5'],
 ])('says a %s partition of %s in a sentence', (shape, text, title) => {
   const groups = text.split(' | ').map((group) => group.split(' '));
-  expect(partitionTitle(shape, groups)).toBe(title);
+  expect(describePartition(shape, groups)[1]).toBe(title);
 });
 
 it('first partitions machines if there are several, and refuses to if there is one', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { pausesThread } from '../../../src/nemesis/faults/thread-pause.ts';
+import { traitsOf } from '../../../src/nemesis/spec.ts';
 import { raft } from '../../../src/node/raft.ts';
 import { scenarioSpecs } from '../../../src/runner/many/test-case.ts';
 import { runInProcess } from '../../cli/command-line.ts';
@@ -18,5 +18,7 @@ it.each([
 it('keeps a claim about threads for their own scenario', () => {
   const definition = { ...raft, survives: ['partition', 'clock', 'pause:method=thread'] };
   const specs = scenarioSpecs(requestOf({ backend: 'docker', system: { module: '<other>', definition } }));
-  expect(specs.filter(({ nemeses }) => nemeses.some(pausesThread))).toMatchObject([{ scenario: 'thread-pauses' }]);
+  expect(specs.filter(({ nemeses }) => nemeses.some((spec) => traitsOf(spec).holdsThread))).toMatchObject([
+    { scenario: 'thread-pauses' },
+  ]);
 });

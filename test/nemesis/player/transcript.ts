@@ -71,7 +71,6 @@ export async function transcriptOf(setting: Setting, ...episodes: readonly Episo
     service: servedAtMs === undefined ? undefined : { timeoutMs: 3000, isServed: () => elapsedMs() >= servedAtMs },
     hasLinearizableReads: false,
     mayKillAll: false,
-    mayKill: false,
     staysStuck: async (isCaughtUp) => {
       const isStuck = await staysStuck(isCaughtUp);
       tell(isStuck ? 'stuck' : `settled${isCaughtUp ? '' : ', but not seen to catch up'}`, '');

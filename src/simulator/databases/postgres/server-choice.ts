@@ -105,12 +105,9 @@ export function choosePostgresServer(
   // Refuse faults that need a simulated disk. The server's files are on the real disk, so a
   // simulated crash loses nothing. That is realistic only for a plain kill or power cut, and only
   // if the server syncs every commit.
-  for (const fault of faults) {
-    // The option `call` cuts the power just before a particular disk call.
-    const isCrashPoint = fault.name === 'power' && 'call' in fault.options;
-    const losesCommits = !isDurable && ['kill', 'power'].includes(fault.name) && fault.options['signal'] !== 'term';
-    const hitsDisk = fault.name === 'disk' || (fault.name === 'action' && fault.options['fault'] === 'full');
-    if (hitsDisk || fault.options['data'] === 'erase' || isCrashPoint || losesCommits) {
+  for (const { stopsBy, impairsDisks, erasesData, hasCrashPoints, ...fault } of faults) {
+    const losesCommits = !isDurable && stopsBy === 'crash';
+    if (impairsDisks || erasesData || hasCrashPoints || losesCommits) {
       const message = `the nemesis ${fault.name} needs a simulated disk, which ${name} does not use`;
       throw new UsageError('not-simulated', message, { remedy: 'Use `--backend docker`, or omit that nemesis.' });
     }
