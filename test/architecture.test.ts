@@ -1,7 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, resolve, sep } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { nemesisKinds } from '../src/nemesis/spec.ts';
+import { timingOptions } from '../src/nemesis/timing.ts';
 import { countBranches } from './support/branches.ts';
+import { faultTests } from './support/fault-rules.ts';
 import { importedFiles, sourceOf } from './support/modules.ts';
 import { pageAt } from './support/pages.ts';
 
@@ -201,6 +204,82 @@ describe('services', () => {
     const generic = outside.filter((file) => /^(controller|report|runner|api|cli)\//.test(file));
     const subject = /cron|stub|5xx|http-?errors|late-?writes|onShutdown|handlesSigterm/i;
     expect(generic.filter((file) => subject.test(sourceOf(file)))).toEqual([]);
+  });
+});
+
+describe('faults', () => {
+  const words = {
+    names: nemesisKinds.map(({ name }) => name),
+    options: [timingOptions, ...nemesisKinds.map(({ options }) => options)].flatMap(Object.keys),
+  };
+  /** Where faults may be named. All other code asks for traits and effects. */
+  const namers = [
+    'nemesis/',
+    // Scenarios choose faults, and so do the presets of planted bugs.
+    'controller/scenarios/',
+    'controller/services/scenarios/',
+    'node/scenarios.ts',
+    'node/program/bugs.ts',
+    'node/program/protocol-bugs.ts',
+    // These have the default `survives` of a dependency, from which scenarios choose.
+    'system/dependencies.ts',
+    'simulator/databases/postgres.ts',
+    'simulator/databases/redis.ts',
+    // These concern old or foreign data, which declares no traits, and never has a new fault.
+    'controller/store/migrations/',
+    'runner/nightly/migrations/',
+    'checker/health/jepsen-faults.ts',
+  ];
+  /** The words that mean something else in some files. */
+  const homonyms: readonly [meaning: string, files: RegExp, words: string[]][] = [
+    ['the kinds of step', /^history\/episode\.ts/, ['kill', 'pause', 'transfer', 'action', 'partition']],
+    ['the cause of the effect `down`', /^history\/fault-events|\/explanation-builder/, ['kill', 'power']],
+    ["a bank's operation, or an input of Raft", /^checker\/(meanings|vocabulary|invariants)|^model/, ['transfer']],
+    ['a condition of liveness', /^checker\/health\/liveness/, ['action']],
+    ['a phase, a policy, a role or a button', /\/(nodes-serve|pod-set|versioned-model|explorer\/main)/, ['restart']],
+    ["an engine's resource or event, or an agent", /^cluster\/(docker|kubernetes)\//, ['network']],
+    ['an event of Docker', /\/docker\/node-watch/, ['kill']],
+    ["an agent's operations", /\/attach-pods/, ['disk', 'power']],
+    ['the settings of a simulation or a model', /\/(sim-cluster|model-scope)/, ['network', 'disk']],
+    ['an application of the built-in node', /^node\/(random-options|program\/settings)/, ['disk']],
+    ['the ports of the Raft library', /^raft\//, ['clock', 'disk', 'network']],
+    ['an event of HTTP', /\/modules\/http/, ['upgrade']],
+  ];
+
+  it('are singled out, by name or by option, only where they are defined or chosen', () => {
+    const found = files
+      .filter((file) => !namers.some((path) => file.startsWith(path)))
+      .flatMap((file) =>
+        faultTests(pageAt(`src/${file}`), words)
+          .filter((word) => !homonyms.some(([, where, others]) => where.test(file) && others.includes(word)))
+          .map((word) => `${file}: ${word}`),
+      );
+    expect(found).toEqual([]);
+  });
+
+  it.each([
+    ["name === 'pause'", 'pause'],
+    ["'kill' !== fault.nemesis", 'kill'],
+    ["['kill', 'power'].includes(name)", 'kill power'],
+    ['names.includes(`clock`)', 'clock'],
+    ["switch (name) { case 'disk': }", 'disk'],
+    ["const slow = new Set(['network', 'late-writes'])", 'network late-writes'],
+    ['/^(pause|delete-pod)$/.test(name)', 'pause delete-pod'],
+    ['/\\bkill\\b/.test(name)', 'kill'],
+    ["new RegExp('kill|pause')", 'kill pause'],
+    ["const wanted = 'pause'", 'pause'],
+    ["'kill pause'.split(' ')", 'kill pause'],
+    ["f === 'start-partition'", 'partition'],
+    ["text.startsWith('kill:target')", 'kill'],
+    ["const verbs = { kill: 'killed', 'delete-pod': 'deleted' }", 'kill delete-pod'],
+    ["import { lateWrites as late } from '../nemesis/faults/late-writes.ts'", 'late-writes'],
+    ["spec.options['signal']", 'signal='],
+    ["'at' in options", 'at='],
+    ['({ name, options: { method } }) => method', 'method='],
+    ['const { shape } = nemesis.options', 'shape='],
+    ["cluster.kill(node); random.fork('disk'); options['seed']; // name === 'kill'", ''],
+  ])('finds %s', (text, expected) => {
+    expect(faultTests(text, words).join(' ')).toBe(expected);
   });
 });
 
