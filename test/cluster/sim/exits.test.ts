@@ -108,6 +108,30 @@ describe('a node that exits because of a failed disk call', () => {
   });
 });
 
+describe('a node that gives up a clean shutdown', () => {
+  it('does not count as a crash if a fault has slowed its disk', async () => {
+    const { world, node, disks, crashes, drive, advance } = singleNodeCluster();
+    await drive(async () => {
+      await node.start();
+      await disks.impair('slow', 'n1', { ...slow, extra: { kind: 'constant', ns: 60e9 } });
+      await advance(2000);
+      await world.clock.promise<void>((resolve) => node.terminate(resolve));
+    });
+    expect([crashes, node.exitReason]).toEqual([[], 'exited with 1']);
+    expect(node.output.tail).toContain('disk');
+  });
+
+  it('counts as a crash if its disk is healthy', async () => {
+    const { node, crashes, drive } = singleNodeCluster();
+    await drive(async () => {
+      await node.start();
+      node.terminate(() => {});
+      node.exitWithError(new ChaosError('hanging-disk', 'not from the disk'));
+    });
+    expect(crashes).toHaveLength(1);
+  });
+});
+
 describe('a disk fault only excuses its own effects:', () => {
   it.each([
     ['full', { kind: 'full' }, 'EIO'],

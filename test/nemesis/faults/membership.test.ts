@@ -1,14 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../src/base/errors.ts';
-import { sleep } from '../../../src/base/ports/clock.ts';
+import { sleep, type Timer } from '../../../src/base/ports/clock.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MemberNames } from '../../../src/cluster/membership.ts';
 import type { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
 import { createSimulation } from '../../../src/controller/simulation.ts';
 import type { Fault } from '../../../src/nemesis/nemesis.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../../src/nemesis/spec.ts';
+import type { Actions } from '../../../src/system/actions.ts';
 import { between, until, untilBroadcast } from '../../cluster/conformance-steps.ts';
 import { specOf } from '../../support/spec.ts';
+import { withOverrides } from '../with-overrides.ts';
 
 function config(voters: readonly string[], learners: readonly string[] = []): MemberNames {
   return { voters, learners };
@@ -117,6 +119,32 @@ describe('a membership change', () => {
       expect(await membersOf(cluster, leader)).toEqual(allNodes.map((node) => `${node} voter`));
     }),
   );
+
+  it('is reverted if it takes effect just after its last request has timed out', () =>
+    withCluster(async (_, cluster) => {
+      const { system, clock } = cluster;
+      let delivery: Timer | undefined;
+      const changeMembers: NonNullable<Actions['changeMembers']> = async (node, members, plan) => {
+        const send = () => system.actions!.changeMembers!(node, members, plan);
+        if (members.voters.length === allNodes.length) {
+          return await send();
+        }
+        delivery?.cancel();
+        delivery = clock.setTimer(1000, () => void send());
+        throw new Error('timed out');
+      };
+      const delaying = withOverrides(cluster, { system: { ...system, actions: { ...system.actions, changeMembers } } });
+      const leader = (await cluster.view.leader())!;
+      const removed = allNodes.find((node) => node !== leader);
+      const target = { shape: 'remove', stages: [config(allNodes.filter((node) => node !== removed))] };
+      const { inject, heal } = getNemesisKind('membership').createFault(target, delaying);
+
+      const injected = await inject('fault');
+      await heal('fault');
+      await sleep(clock, 3000);
+      expect(await membersOf(cluster, leader)).toEqual(allNodes.map((node) => `${node} voter`));
+      expect(injected).toMatchObject({ effective: true, evidence: [expect.stringContaining('timed out')] });
+    }));
 
   it('only requires a majority of its voters and of all nodes', () =>
     withCluster(async (fault) => {

@@ -45,10 +45,16 @@ class Cluster {
     this.n1.step();
   }
 
-  start(node: string, initial: Change = { role: follower('n1') }) {
+  /** Starts the process of a node, which has yet to read its files and listen. */
+  launch(node: string) {
     const unchecked = new ProtocolMonitor(() => {}).observer(node, () => this.#nowMs);
     const observer = this.#monitor.observer(node, unchecked);
     observer.onConfigured({ ...settings, node, members: [], clusterId: '', seed: 1, dataDirectory: '' });
+    return observer;
+  }
+
+  start(node: string, initial: Change = { role: follower('n1') }) {
+    const observer = this.launch(node);
     observer.onStarted(libraryIn(stateOf()));
     const step = stepsOf(
       { stepped: ({ before, after, events, effects }) => observer.onStep(before, after, events, effects) },
@@ -159,6 +165,20 @@ describe('messages', () => {
     cluster.wait(391);
     cluster.transmit('send', 'second');
   });
+  describe('to a node with a slow start', () => {
+    // Peers may take 416 ms to connect to a node that has begun to listen.
+    pair(lost, { wrong: 416, allowed: [415, 'not yet'] }, (cluster, listeningMs) => {
+      const observer = cluster.launch('n2');
+      cluster.wait(5000);
+      if (listeningMs !== 'not yet') {
+        observer.onStarted(libraryIn(stateOf()));
+        cluster.wait(listeningMs);
+      }
+      cluster.transmit('send', 'first');
+      cluster.wait(391);
+      cluster.transmit('send', 'second');
+    });
+  });
 
   pair(
     'bounded-resources: n1 has kept a message in memory for 1667 ms, while n2 was down',
@@ -203,6 +223,17 @@ describe('reads and writes', () => {
     (cluster, faults) => {
       cluster.faults(...faults);
       cluster.call('POST /write', 10, unknown('leadership-lost'));
+    },
+  );
+  // A node refuses writes for its own slow state machine, or for the leader's.
+  pair(
+    `spurious-error: POST /write on n2 fails (overloaded) after 10 ms${stableFor(10)}`,
+    { wrong: 'n3', allowed: ['n1', 'n2'] },
+    (cluster, slowNode) => {
+      const end = cluster.n2.onCall('POST /write');
+      cluster.wait(10);
+      cluster[slowNode].application.onApplied({ position: 1, payload: new Uint8Array(1) }, undefined);
+      end(definite('overloaded'));
     },
   );
   pair(

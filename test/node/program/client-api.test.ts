@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { sleep } from '../../../src/base/ports/clock.ts';
 import { errorOf, withNodes } from '../nodes.ts';
 
 it('a broadcast returns its position and is delivered on every node', () =>
@@ -49,6 +50,30 @@ it('a request waits for a leader, and then fails definitely', () =>
     await nodes.start('n2');
     expect((await waiting).body).toEqual({ key: 'x' });
     expect((await nodes.get('n2', '/read?key=x')).body).toEqual({ key: 'x', value: 3 });
+  }));
+
+it("a change is applied and answered once if the leader's response is lost, and its entry is not", () =>
+  withNodes(3, {}, async (nodes) => {
+    const { world } = nodes;
+    const statusOf = async (node: string) =>
+      (await nodes.get(node, '/status')).body as { leader: string; position: number };
+    const { leader } = await nodes.get('n1', '/read?key=x').then(() => statusOf('n1'));
+    const asked = nodes.names.find((node) => node !== leader)!;
+    await nodes.post(asked, '/write', { key: 'x', value: 1 });
+
+    // The leader sends the entry again after the loss, but not its response.
+    world.network.degrade('loss', leader, asked, { lossRatio: 1 });
+    const response = nodes.post(asked, '/cas', { key: 'x', from: 1, to: 2 });
+    await sleep(world.clock, 100);
+    expect([await statusOf(asked), await statusOf(leader)]).toMatchObject([{ position: 1 }, { position: 2 }]);
+    world.network.restore('loss', leader, asked);
+    await sleep(world.clock, 500);
+    expect(await statusOf(asked)).toMatchObject({ position: 2 });
+
+    // A second response would end the node.
+    expect(errorOf(await response)).toEqual([504, 'timeout', false]);
+    await sleep(world.clock, 10_000);
+    expect(await statusOf(asked)).toMatchObject({ leader, position: 2 });
   }));
 
 it('a restarted node recovers its state from the snapshot and the log', () =>

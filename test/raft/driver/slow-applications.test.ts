@@ -1,8 +1,11 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../../src/base/ports/clock.ts';
-import { Raft } from '../../../src/raft/index.ts';
+import { Raft, type StateMachine } from '../../../src/raft/index.ts';
+import type { Step } from '../../../src/raft/protocol/events.ts';
+import { step } from '../../../src/raft/protocol/step.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
-import { bytes } from '../rafts.ts';
+import { at, names, scenario } from '../nodes.ts';
+import { bytes, recorder } from '../rafts.ts';
 
 /** Runs `work` while all three nodes have ten seconds of messages to apply. */
 function whileAllLag(work: (leader: Raft, followers: Raft[]) => Promise<void>): Promise<void> {
@@ -47,3 +50,54 @@ it('hands over to a node that lags only if the leader stops', () =>
       expect.objectContaining({ role: 'leader', term: term + 1 }),
     );
   }));
+
+scenario('keeps a snapshot that waits for its restore, although the leader has sent a newer one', async (nodes) => {
+  const peers = at(...names);
+  const { texts, machine } = recorder();
+  const received = new Set<number>();
+  const watched: Step = (state, event) => {
+    const transition = step(state, event);
+    for (const effect of transition.effects) {
+      if (effect.type === 'store-snapshot' && effect.last) {
+        received.add(effect.snapshot.position);
+      }
+    }
+    return transition;
+  };
+  const receivedAtRestores: number[] = [];
+  const slow: StateMachine = {
+    ...machine,
+    restore: async (...args) => {
+      await sleep(nodes.clock, 20_000);
+      receivedAtRestores.push(received.size);
+      await machine.restore!(...args);
+    },
+  };
+  const compaction = { snapshotEvery: 5, keptEntries: 0 };
+  const [first] = await Promise.all([
+    nodes.start('n1', peers, { compaction, stateMachine: recorder().machine }),
+    nodes.start('n2', peers, { compaction, stateMachine: recorder().machine }),
+    nodes.start('n3', peers, { compaction, stateMachine: slow }, watched),
+  ]);
+  await first.read();
+
+  // Twice, n3 misses more than the others keep in their logs.
+  for (let absence = 0; absence < 2; absence++) {
+    const links = ['n1', 'n2'].flatMap((node) => [[node, 'n3'] as const, ['n3', node] as const]);
+    for (const link of links) {
+      nodes.world.network.cut(...link);
+    }
+    await sleep(nodes.clock, 5000);
+    for (let count = 0; count < 20; count++) {
+      await first.broadcast(bytes('x'));
+    }
+    for (const link of links) {
+      nodes.world.network.heal(...link);
+    }
+    await sleep(nodes.clock, 5000);
+  }
+  await sleep(nodes.clock, 60_000);
+
+  expect(receivedAtRestores).toEqual([2, 2]);
+  expect(texts).toHaveLength(40);
+});

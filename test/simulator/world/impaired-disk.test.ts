@@ -108,6 +108,22 @@ describe('a disk with errors', () => {
 });
 
 describe('a slow disk', () => {
+  it('completes the calls that it has slowed when its last fault is healed', async () => {
+    const { device, virtual, open, sync } = machine(1, () => ({ delayNs: 1000, error: null }));
+    const file = await open('a');
+    const waits: boolean[] = [];
+    for (const [fault, healMs] of Object.entries({ first: 100, second: 200 })) {
+      device.impair(fault, { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 6000 * MS } });
+      virtual.schedule(healMs * MS, () => {
+        waits.push(device.isWaitingForSlowCall());
+        device.heal(fault);
+      });
+    }
+    const startNs = virtual.nowNs();
+    await sync(file);
+    expect([waits, virtual.nowNs() - startNs]).toEqual([[true, true], 200 * MS]);
+  });
+
   it('adds up and counts the delays of its faults for the listed operations', async () => {
     const { device, virtual, open, sync, write } = machine(1, () => ({ delayNs: 1000, error: null }));
     const file = await open('a');

@@ -79,6 +79,28 @@ it('aborts connection attempts to a host whose address changes', async () => {
   expect(await clock.drive(met)).toBe('EHOSTUNREACH');
 });
 
+it('does not connect a client to a host that has left the address while the request was on its way', async () => {
+  const { clock, network, world } = twoHosts();
+  const client = world.host('c').start().network;
+  let accepted = 0;
+  world.network.host('b').listen(
+    { host: '0.0.0.0', port: 1 },
+    () => void accepted++,
+    () => {},
+  );
+  const connect = () =>
+    clock.promise((resolve) => {
+      const events = { opened: () => resolve('opened'), received: () => {} };
+      client.connect({ host: 'b', port: 1 }, { ...events, closed: (error) => resolve(error?.code ?? 'closed') });
+    });
+  expect(await clock.drive(connect())).toBe('opened');
+
+  const attempt = connect();
+  network.setAddress('b', 'x');
+  network.setAddress('a', 'b');
+  expect([await clock.drive(attempt), accepted]).toEqual(['EHOSTUNREACH', 1]);
+});
+
 describe('a partition', () => {
   it('stalls connections, counts drops, and delivers pending data in order after the heal', async () => {
     const { pair, network, cutBoth, healBoth, runFor } = twoHosts();
