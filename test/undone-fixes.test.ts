@@ -77,7 +77,7 @@ const fixes: readonly UndoneFix[] = [
   },
   {
     bug: 'a node is blamed for a refusal while a state machine is slow',
-    source: 'src/node/monitors/availability-monitor.ts',
+    source: 'src/node/monitors/availability/checks.ts',
     edits: { "error.code === 'overloaded' &&": 'false &&' },
     test: ['test/node/monitors/availability-monitor.test.ts', 'overloaded'],
   },

@@ -28,9 +28,10 @@ describe('a server that is initialized once, slowly, and unsealed after each sta
   });
 
   it('is valid if unsealing takes longer than a failover may, but fits `ready.nodeTimeoutMs`', async () => {
-    const { status, verdict } = await runSealed(
+    const { status, verdict, log } = await runSealed(
       '--backend sim --option style=ok-slow --nemesis kill:at=1:for=1 --time-limit 90',
     );
+    expect(log.match(/unsealed/g)).toHaveLength(3);
     expect(status, verdict).toBe(0);
   });
 

@@ -8,6 +8,7 @@ import { resolveNodeField } from '../../src/system/node-config.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { withPidFile } from '../cluster/docker/faults/disk-store.ts';
 import { needsDocker } from '../support/needs.ts';
+import { expectEffective } from '../support/premises.ts';
 
 async function run(options: Parameters<typeof runChaos>[0]) {
   const usual = { backend: 'docker', finalRestart: 'none' } as const;
@@ -34,7 +35,8 @@ function idService(nodes: number, script: (node: string) => string, isBroken = '
 describe.skipIf(!(await needsDocker()))('a run in Docker', { timeout: 180_000 }, () => {
   it('leaves no zombie that keeps a system with a PID file from restarting', async () => {
     const system = idService(1, () => withPidFile);
-    const { valid, summary } = await run({ system, nemesis: 'kill:at=2:for=1', timeLimit: '6s' });
+    const { valid, summary, faults } = await run({ system, nemesis: 'kill:at=2:for=1', timeLimit: '6s' });
+    expectEffective({ faults }, 'kill');
     expect(valid, summary).toBe(true);
   });
 
@@ -49,7 +51,11 @@ describe.skipIf(!(await needsDocker()))('a run in Docker', { timeout: 180_000 },
       }),
     });
     const nemesis = 'kill:nodes=n2:at=2:for=4,partition:nodes=n1+n5:at=4:for=11';
-    const { valid, summary } = await run({ system, nemesis, timeLimit: '16s' });
+    const { valid, summary, faults } = await run({ system, nemesis, timeLimit: '16s' });
+    expectEffective({ faults }, 'kill', 'partition');
+    const [kill, partition] = faults;
+    expect(kill!.stopTime, 'n2 starts during the partition').toBeGreaterThan(partition!.injectedTime!);
+    expect(kill!.stopTime, 'n2 starts during the partition').toBeLessThan(partition!.stopTime!);
     expect(valid, summary).toBe(true);
   });
 

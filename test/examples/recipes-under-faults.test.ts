@@ -6,6 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createRunner, expectVerdict } from '../settings/scenario.ts';
+import { expectEffective } from '../support/premises.ts';
 import { createProject, sources } from './recipe-project.ts';
 
 interface Subject {
@@ -122,7 +123,10 @@ describe.each(Object.entries({ lock, jobs, ready, sqlite }))('the recipe %s', (_
     'power:call=7:every=2:for=1',
     'disk:fault=full:every=3:for=1 --nemesis disk:fault=eio:every=4:for=1',
   ])('survives %s', async (nemeses) => {
-    await expectVerdict(run(subject, `--nemesis ${nemeses} --time-limit 12 --rate 10`), true);
+    const { json } = await expectVerdict(run(subject, `--nemesis ${nemeses} --time-limit 12 --rate 10`), true);
+    for (const nemesis of nemeses.split(' --nemesis ')) {
+      expectEffective(json, nemesis.split(':')[0]!);
+    }
   });
 });
 

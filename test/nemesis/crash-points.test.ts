@@ -68,6 +68,10 @@ describe('a simulated program that makes synchronous calls', () => {
       const verdicts = [];
       for (const seed of [1, 2, 3]) {
         const { results } = await simulateRun(...(await runArguments(save, ['power:call=1:every=1:for=0.2'], seed)));
+        const evidence = results.faults.flatMap((fault) => fault.evidence).join('\n');
+        expect(evidence).toMatch(
+          save === 'in-place' ? /before .*\(fdatasync/ : /\(write.*\(fdatasync.*\(rename.*\(sync-directory/s,
+        );
         verdicts.push(results.valid);
       }
       expect(verdicts.find((verdict) => verdict !== true) ?? true).toBe(valid);

@@ -42,7 +42,9 @@ it.each([
 });
 
 it('passes a slow operation with a longer --op-timeout', async () => {
-  expect(await simulate('ok-slow-cas', `${noFault} --op-timeout 10`)).toMatchObject({ valid: true });
+  const { valid, stats } = await simulate('ok-slow-cas', `${noFault} --op-timeout 10`);
+  expect(stats.latencyNs.max).toBeGreaterThanOrEqual(3e9);
+  expect(valid).toBe(true);
 });
 
 it.each(['', replicated])('blames an operation that times out only since a fault: %s', async (fields) => {
@@ -50,10 +52,11 @@ it.each(['', replicated])('blames an operation that times out only since a fault
 });
 
 it.each([
-  ['ok-hung-reads', true],
-  ['bad-hung-cas', false],
-])('if reads may time out, whether the style %s passes is %s', async (style, passes) => {
-  const { valid } = await simulate(style, pause, 'expectedErrors: [/^read: timed out/]');
+  ['ok-hung-reads', true, 'read'],
+  ['bad-hung-cas', false, 'cas'],
+])('if reads may time out, whether the style %s passes is %s', async (style, passes, hung) => {
+  const { valid, stats } = await simulate(style, pause, 'expectedErrors: [/^read: timed out/]');
+  expect(stats.byFunction[hung].info).toBeGreaterThan(1);
   expect(valid === true).toBe(passes);
 });
 

@@ -22,7 +22,11 @@ const seeds = Array.from({ length: scaled(1, 5) }, (_, index) => index + 1);
 
 it.each(supportedWorkloads(raft))('the built-in node passes the workload $name', async ({ name }) => {
   for (const seed of seeds) {
-    const { valid, anomalies, summary } = await runAndCheck({ workload: name }, seed);
+    const { valid, anomalies, summary, faults } = await runAndCheck({ workload: name }, seed);
+    expect(
+      faults.map(({ effective }) => effective),
+      `seed ${seed}`,
+    ).toContain(true);
     expect(anomalies, `seed ${seed}: ${summary}`).toEqual([]);
     expect(valid, `seed ${seed}: ${summary}`).toBe(true);
   }

@@ -559,7 +559,16 @@ describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject
     return;
   }
   it(`does not blame a system that never claimed ${optionalGuarantees}`, { tags: 'integration' }, async () => {
+    expect((await run(1, true)).valid, 'with that claim').toBe(false);
     const { valid, summary } = await run(1, true, []);
     expect(valid, summary).toBe(true);
   });
+});
+
+// Without the claim, transfers are too small to overdraw an account, so the test above has none.
+it('accepts overdrafts of a bank that never claimed no-overdrafts', { tags: 'integration' }, async () => {
+  const createSystem = (memory: InMemoryEnvironment) => overdrafts.createSystem(memory, true);
+  const { anomalies, history } = await runInMemory(bank, 1, createSystem, ['no-overdrafts']);
+  expect(anomalies.map(({ kind }) => kind)).toContain('negative-balance');
+  expect(workloadCheckers(bank, {})['bank']!(history).valid).toBe(true);
 });

@@ -233,6 +233,7 @@ describe('the textbook Raft', { tags: 'slow' }, () => {
   it('is valid with its traces turned off', async () => {
     const module = join(root, 'examples/rafts/textbook/system.ts');
     const { checkers } = await simulate(module, { systemOptions: { traces: 'no' }, ...withoutFaults });
+    expect(checkers['protocol']?.reason).not.toContain('traces');
     expect(checkers['protocol']).toMatchObject({ valid: true });
   });
 
@@ -253,7 +254,9 @@ describe('the textbook Raft', { tags: 'slow' }, () => {
     'gets no false alarm if it traces the events %s',
     async (events) => {
       const edit = { file: 'server.js', from: 'writeSync(file', to: `/^(${events})$/.test(event) && writeSync(file` };
-      expect((await simulateEdited(edit)).checkers['protocol']).toMatchObject({ valid: true });
+      const { checkers, faults } = await simulateEdited(edit);
+      expect(faults.map(({ effective }) => effective)).toContain(true);
+      expect(checkers['protocol']).toMatchObject({ valid: true, reason: expect.stringContaining('the traces of') });
     },
   );
 });

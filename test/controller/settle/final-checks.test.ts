@@ -27,19 +27,25 @@ async function runWith(finalChecks: NonNullable<SystemDefinition['finalChecks']>
 
 it('gives background work a minute, although the reads are linearizable', async () => {
   const { valid, summary } = await runWith({ 'the outbox is empty': async () => (seconds() < 60 ? ['mail'] : []) });
+  expect(seconds()).toBeGreaterThanOrEqual(60);
   expect(valid, summary).toBe(true);
 });
 
 it('retries a check while another one is slow', async () => {
   let slowSince = 0;
+  let briefCalls = 0;
   const { valid, summary } = await runWith({
     slow: async () => {
       slowSince = seconds();
       await sleep(clock, 20_000);
       return [];
     },
-    brief: async () => (seconds() > slowSince + 1 && seconds() < slowSince + 10 ? [] : ['mail']),
+    brief: async () => {
+      briefCalls++;
+      return seconds() > slowSince + 1 && seconds() < slowSince + 10 ? [] : ['mail'];
+    },
   });
+  expect(briefCalls).toBeGreaterThan(1);
   expect(valid, summary).toBe(true);
 });
 

@@ -13,6 +13,8 @@ async function run(workload: string, n3: Replica, { straggler = false } = {}) {
   const log: string[] = [];
   const pending: string[] = [];
   let seconds = () => 0;
+  /** The length of the log at each read of deliveries after the load. */
+  const lengthsRead: number[] = [];
 
   const stateOf = (node: string) => {
     if (seconds() > 3) {
@@ -49,6 +51,9 @@ async function run(workload: string, n3: Replica, { straggler = false } = {}) {
         broadcast: (message) => append(name, message),
         deliveries: async (from) => {
           const { boot, delivered } = stateOf(name);
+          if (seconds() > 1.5) {
+            lengthsRead.push(log.length);
+          }
           return { boot, messages: delivered.slice(from - 1, from + 2) };
         },
       }),
@@ -57,7 +62,7 @@ async function run(workload: string, n3: Replica, { straggler = false } = {}) {
   const usual = { backend: 'sim', nemesis: 'none', timeLimit: '1s', rate: 60, seed: 1 } as const;
   const { details } = await withDirectory((runsDir) => runChaos({ ...usual, system, workload, runsDir }));
   assert('checkers' in details);
-  return { ...details, seconds: seconds() };
+  return { ...details, seconds: seconds(), log, lengthsRead };
 }
 
 const stuck: Replica = () => ({ length: 20 });
@@ -93,14 +98,17 @@ it('does not blame a replica on a starved machine', async () => {
 });
 
 it('waits for a replica that restarts and slowly replays its log', async () => {
-  const { checkers } = await run('broadcast', (seconds) =>
+  const { checkers, log, seconds } = await run('broadcast', (seconds) =>
     seconds < 10 ? { length: 40 } : { boot: 2, length: 0.8 * (seconds - 10) },
   );
+  expect(seconds).toBeGreaterThan(10 + log.length / 0.8);
   expect(checkers['total-order']?.valid).toBe(true);
 });
 
 it('reads a message that commits during the final reads on all nodes', async () => {
-  const { valid, summary } = await run('broadcast', (seconds) => ({ length: 10 * seconds }), { straggler: true });
+  const slow: Replica = (seconds) => ({ length: 10 * seconds });
+  const { valid, summary, lengthsRead } = await run('broadcast', slow, { straggler: true });
+  expect(lengthsRead.at(-1)).toBeGreaterThan(lengthsRead[0]!);
   expect(valid, summary).toBe(true);
 });
 

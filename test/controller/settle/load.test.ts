@@ -7,6 +7,7 @@ import { MachineLoad } from '../../../src/checker/health/machine.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { waitsFor } from '../../../src/history/events.ts';
+import type { Operation } from '../../../src/history/operation.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
@@ -24,6 +25,12 @@ async function runStore(
   const { results, operations } = await simulateRun(spec, { system: definition });
   const sentence = results.anomalies.find(({ kind }) => kind === 'no-recovery')?.sentence;
   return { ...results, sentence, operations, closing: waitsFor(operations, 'load').at(-1)?.value };
+}
+
+/** The requests of the closing load that the store has failed. */
+function closingErrorsIn(operations: readonly Operation[]): Operation[] {
+  const beginIndex = operations.findIndex(({ f }) => f === 'closing');
+  return operations.slice(beginIndex).filter(({ error }) => error?.message?.includes('status 500'));
 }
 
 describe('a store that stays partly broken has not recovered', () => {
@@ -105,12 +112,15 @@ describe('a correct store', () => {
   });
 
   it('may back off with an expected error for longer than a key lives', async () => {
-    const { valid } = await runStore('ok-backoff', { rate: 60 }, { expectedErrors: [/status 500/] });
+    const { valid, operations } = await runStore('ok-backoff', { rate: 60 }, { expectedErrors: [/status 500/] });
+    const failed = closingErrorsIn(operations);
+    expect(new Set(failed.map(({ key }) => key)).size).toBeGreaterThan(1);
     expect(valid).toBe(true);
   });
 
   it('may fail some requests with an expected error', async () => {
-    const { valid } = await runStore('bad-one-in-ten', {}, { expectedErrors: [/status 500/] });
+    const { valid, operations } = await runStore('bad-one-in-ten', {}, { expectedErrors: [/status 500/] });
+    expect(closingErrorsIn(operations)).not.toEqual([]);
     expect(valid).toBe(true);
   });
 

@@ -40,11 +40,12 @@ async function run({ startupMs = 0, kept = Number.POSITIVE_INFINITY, convergence
   const usual = { backend: 'sim', nemesis: 'none', timeLimit: '1s', rate: 60, seed: 1 } as const;
   const { details } = await withDirectory((runsDir) => runChaos({ ...usual, system, workload: 'log:keys=1', runsDir }));
   assert('checkers' in details);
-  return details;
+  return { ...details, elapsedMs: nowMs() };
 }
 
 it.for([8000, 20_000])('waits for consumers that take %i ms to start', async (startupMs) => {
-  const { valid, summary } = await run({ startupMs });
+  const { valid, summary, elapsedMs } = await run({ startupMs });
+  expect(elapsedMs).toBeGreaterThan(startupMs);
   expect(valid, summary).toBe(true);
 });
 

@@ -58,7 +58,8 @@ describe('a state that the next fault would cure', () => {
   it('only delays that fault if it passes', async () => {
     const { valid, summary, faults } = await runStyle('ok-late', { nemeses: ['pause:nodes=n3'], timeLimitMs: 25_000 });
     expect(valid, summary).toBe(true);
-    expect(faults.length).toBeGreaterThan(1);
+    // The symptoms last for 7 s after the pause.
+    expect(faults[1]!.startTime - faults[0]!.stopTime!).toBeGreaterThan(7e9);
   });
 });
 

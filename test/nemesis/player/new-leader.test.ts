@@ -73,7 +73,10 @@ it.each([
   ['no-commit-until-next-write', [step('settle', 'all', election)], 'Clients sent no writes in that time'],
 ])('finds the mistake %s, and does not blame the correct Raft', async (mistake, steps, sentence) => {
   expect((await play([...deposeSilently, ...steps], { mistake })).sentences).toContain(sentence);
-  expect((await play([...deposeSilently, ...steps], {})).valid).toBe(true);
+  const correct = await play([...deposeSilently, ...steps], {});
+  expect(correct.transcript).toContainEqual(expect.stringMatching(/, as n\d becomes leader$/));
+  expect(correct.transcript).toHaveLength(deposeSilently.length + steps.length);
+  expect(correct.valid).toBe(true);
 });
 
 it('does not split an outage of reads in two, each of which could be short enough to pass', async () => {

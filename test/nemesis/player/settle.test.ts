@@ -23,19 +23,28 @@ async function play(steps: RoleStep[], path = plantLazyRaft(join(folder, 'lazy')
     episodeAbout('leader', []),
   ]);
   const { results, operations } = await simulateRun(spec, { system: system.definition });
-  return { valid: results.valid, played: eventsOf(operations, 'episode').length, text: JSON.stringify(results) };
+  const episodes = eventsOf(operations, 'episode');
+  expect(episodes[0]?.value.taken, 'the steps that were taken').toHaveLength(1 + steps.length);
+  const change = results.faults.find(({ nemesis }) => nemesis === 'membership')?.evidence.join() ?? '';
+  return { valid: results.valid, played: episodes.length, change, text: JSON.stringify(results) };
 }
 
 describe('a Raft without a no-op entry', { tags: 'integration' }, () => {
   const removal = step(100, 'toggle-member', 'other');
+  const committed = {
+    valid: true,
+    played: 2,
+    change: expect.stringMatching(/before healing, committed according to n/),
+  };
+  const uncommitted = { valid: true, played: 2, change: expect.stringMatching(/accepted,all nodes are voters/) };
 
   it('gets the write that it needs to restore its members', async () => {
-    expect(await play([removal, step(500, 'kill')])).toMatchObject({ valid: true, played: 2 });
+    expect(await play([removal, step(500, 'kill')])).toMatchObject(committed);
   });
 
   it("is not blamed for a deposed leader's uncommitted members", async () => {
     const steps = [step(500, 'isolate'), removal, step(5000, 'return'), step(5000, 'settle')];
-    expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
+    expect(await play(steps)).toMatchObject(uncommitted);
   });
 
   // The deposed leader has the longest log, and by its own members it needs the new leader's vote.
@@ -47,7 +56,7 @@ describe('a Raft without a no-op entry', { tags: 'integration' }, () => {
     const awaitSuccessor: RoleStep = { ...step(0, 'silence'), wait: { for: 'progress' } };
     const write: RoleStep = { ...step(0, 'write', 'all'), wait: { for: 'progress' } };
     const steps = [step(500, 'isolate'), selfRemoval, step(3000, 'silence'), awaitSuccessor, ...ending, write];
-    expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
+    expect(await play(steps)).toMatchObject(uncommitted);
   });
 
   it('is not blamed for those members if their leader has not stepped down yet', async () => {
@@ -55,7 +64,7 @@ describe('a Raft without a no-op entry', { tags: 'integration' }, () => {
     const change = [step(500, 'isolate'), step(100, 'toggle-member')];
     for (const delayMs of [800, 900, 1000]) {
       const steps = [...change, step(delayMs, 'settle'), step(0, 'isolate', 'leader'), write];
-      expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
+      expect(await play(steps)).toMatchObject(uncommitted);
     }
   });
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, type TestOptions } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
+import type { RareState } from '../../../src/node/monitors/rare-states.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 import { v8Flags } from '../../support/v8-flags.ts';
 
@@ -58,7 +59,8 @@ describe('the unmodified library returns no error', { tags: 'slow' }, () => {
   };
 
   it('during leadership transfers', async () => {
-    const { results, operations } = await run({ nemeses: [transfers] });
+    const { results, operations, reachedStates } = await run({ nemeses: [transfers] });
+    expect(reachedStates).toContain('a leader transfers leadership');
     expect(results.valid, results.summary).toBe(true);
     expect(operations.filter(({ process, error }) => process !== 'nemesis' && error !== undefined)).toEqual([]);
   });
@@ -74,22 +76,31 @@ describe('the unmodified library returns no error', { tags: 'slow' }, () => {
     ] as const;
     const plannedEpisodes = Array.from({ length: 6 }, () => ({ electionMs: 300, steps }));
     const { results } = await simulateRun({ ...spec, plannedEpisodes });
-    expect(results.faults.filter(({ nemesis }) => nemesis === 'kill')).toHaveLength(6);
+    const kills = results.faults.filter(({ nemesis }) => nemesis === 'kill');
+    expect(kills).toHaveLength(6);
+    const isDuringTransfer = ({ startTime: time }: (typeof kills)[number]) =>
+      results.faults.some(
+        (fault) => fault.nemesis === 'transfer' && fault.startTime < time && time < fault.injectedTime!,
+      );
+    expect(kills.filter(isDuringTransfer)).not.toEqual([]);
     expect(results.valid, results.summary).not.toBe(false);
   });
 
-  it.each<[string, Partial<TestRequest>]>([
-    ['while leaders are removed', { nemeses: [removals] }],
+  it.each<[string, RareState, Partial<TestRequest>]>([
+    ['while leaders are removed', 'a leader removes itself', { nemeses: [removals] }],
     [
       'with the smallest log files',
+      'a log segment is full',
       { nemeses: ['kill:target=one:every=0.5:for=0.1'], systemOptions: { limits: 'segmentBytes=1024' }, rate: 20 },
     ],
     [
       'that counts as a violation, if the disks are too slow for its timeouts',
+      'a leader transfers leadership',
       { nemeses: [transfers], latencyUs: { sync: [1000, 200_000] } },
     ],
-  ])('%s', async (_, overrides) => {
-    const { results } = await run(overrides);
+  ])('%s', async (_, state, overrides) => {
+    const { results, reachedStates } = await run(overrides);
+    expect(reachedStates).toContain(state);
     expect(results.valid, results.summary).not.toBe(false);
   });
 });

@@ -51,7 +51,7 @@ it('hands over to a node that lags only if the leader stops', () =>
     );
   }));
 
-scenario('keeps a snapshot that waits for its restore, although the leader has sent a newer one', async (nodes) => {
+scenario('keeps a snapshot that waits for its restore, although the leader has newer ones', async (nodes) => {
   const peers = at(...names);
   const { texts, machine } = recorder();
   const received = new Set<number>();
@@ -68,7 +68,7 @@ scenario('keeps a snapshot that waits for its restore, although the leader has s
   const slow: StateMachine = {
     ...machine,
     restore: async (...args) => {
-      await sleep(nodes.clock, 20_000);
+      await sleep(nodes.clock, 50_000);
       receivedAtRestores.push(received.size);
       await machine.restore!(...args);
     },
@@ -81,23 +81,24 @@ scenario('keeps a snapshot that waits for its restore, although the leader has s
   ]);
   await first.read();
 
-  // Twice, n3 misses more than the others keep in their logs.
-  for (let absence = 0; absence < 2; absence++) {
+  // Each time, n3 misses more than the others keep in their logs. The second snapshot waits for
+  // the first one's restore. The storage keeps two, so the fourth would replace it.
+  for (let absence = 0; absence < 4; absence++) {
     const links = ['n1', 'n2'].flatMap((node) => [[node, 'n3'] as const, ['n3', node] as const]);
-    for (const link of links) {
-      nodes.world.network.cut(...link);
+    for (const [from, to] of links) {
+      nodes.world.network.cut(from, to);
     }
     await sleep(nodes.clock, 5000);
     for (let count = 0; count < 20; count++) {
       await first.broadcast(bytes('x'));
     }
-    for (const link of links) {
-      nodes.world.network.heal(...link);
+    for (const [from, to] of links) {
+      nodes.world.network.heal(from, to);
     }
     await sleep(nodes.clock, 5000);
   }
-  await sleep(nodes.clock, 60_000);
+  await sleep(nodes.clock, 200_000);
 
-  expect(receivedAtRestores).toEqual([2, 2]);
-  expect(texts).toHaveLength(40);
+  expect(receivedAtRestores[0]).toBeGreaterThan(1);
+  expect(texts).toHaveLength(80);
 });

@@ -11,6 +11,7 @@ import { type PostgresOptions, postgres } from '../../../src/simulator/databases
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { needsDocker, needsPostgres } from '../../support/needs.ts';
 import { runWithPostgres } from '../../support/postgres-world.ts';
+import { expectEffective } from '../../support/premises.ts';
 import { specOf } from '../../support/spec.ts';
 
 const overlaps = join(import.meta.dirname, 'programs/overlaps.mjs');
@@ -57,6 +58,7 @@ describe.runIf(needsPostgres() && (await needsDocker()))('a server in a containe
     };
     const container = await run({ image: images.postgres });
     const installed = await run({});
+    expectEffective(container.results, 'kill');
     expect(container.results).toMatchObject({ valid: true, servers: ['db: container'] });
     expect(installed.results.servers).toEqual(['db: installed']);
     expect(container.historySha256).toBe(installed.historySha256);

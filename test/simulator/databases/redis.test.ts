@@ -8,6 +8,7 @@ import { redis } from '../../../src/simulator/databases/redis.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
 import type { SimulatedMachine } from '../../../src/system/simulated-machine.ts';
 import { needsSimulatedRedis } from '../../support/needs.ts';
+import { expectEffective } from '../../support/premises.ts';
 import { scaled } from '../../support/scale.ts';
 import { specOf } from '../../support/spec.ts';
 
@@ -176,6 +177,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
     const options = specOf({ backend: 'sim', system, timeLimitMs: 2000, rate: 50, nemeses }, 1);
     const once = () => simulateRun(options, { system: system.definition });
     const run = await once();
+    expectEffective(run.results, 'power', 'kill');
     expect(run.results.valid, run.results.summary).toBe(true);
     expect((await once()).historySha256).toBe(run.historySha256);
   });
