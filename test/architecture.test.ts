@@ -84,7 +84,9 @@ const testHelpers = readdirSync(import.meta.dirname, { recursive: true, encoding
 
 it('test helpers register no hooks', () => {
   const hook = /^(before|after)(Each|All)\(/m;
-  expect(testHelpers.filter((name) => hook.test(readFileSync(resolve(import.meta.dirname, name), 'utf8')))).toEqual([]);
+  // Vitest runs a setup file again for each test file.
+  const imported = testHelpers.filter((name) => !name.endsWith('-setup.ts'));
+  expect(imported.filter((name) => hook.test(readFileSync(resolve(import.meta.dirname, name), 'utf8')))).toEqual([]);
 });
 
 it('only test files assign tiers, because vitest.config.ts looks for tags nowhere else', () => {

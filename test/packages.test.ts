@@ -42,7 +42,8 @@ it.each(Object.entries(entries))(
   'CommonJS can require %s, and gets the same exports as an import',
   async (name, member) => {
     const required = createRequire(join(root, 'main.cjs'))(name) as Record<string, unknown>;
-    const imported = (await import(name)) as Record<string, unknown>;
+    // Node.js must resolve the name, because vitest would give the sources.
+    const imported = (await import(import.meta.resolve(name))) as Record<string, unknown>;
     expect(required[member]).toBeTypeOf('function');
     expect(required[member]).toBe(imported[member]);
   },

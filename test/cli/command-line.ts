@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { basename, delimiter, dirname, join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { v8Flags } from '../support/v8-flags.ts';
 
@@ -13,15 +13,20 @@ const program = join(import.meta.dirname, '../../dist/cli/main.js');
  * Tests match whole sentences, which must depend neither on where a line breaks nor on where the
  * clone is. On PATH, as after a global installation, the program calls itself `raft-chaos`.
  */
-const stableOutput = { COLUMNS: '10000', PATH: `${linkProgram()}${delimiter}${process.env['PATH']}` };
+function stableOutputOf(main: string) {
+  return { COLUMNS: '10000', PATH: `${linkProgram(main)}${delimiter}${process.env['PATH']}` };
+}
 
-/** Returns a folder in which `raft-chaos` is a link to the program. */
-function linkProgram(): string {
-  const folder = join(import.meta.dirname, '../../node_modules/.cache/raft-chaos-bin');
+const builtEnvironment = stableOutputOf(program);
+const sourceEnvironment = stableOutputOf(join(import.meta.dirname, '../../src/cli/main.ts'));
+
+/** Returns a folder in which `raft-chaos` is a link to the file `main`. */
+function linkProgram(main: string): string {
+  const folder = join(import.meta.dirname, '../../node_modules/.cache/raft-chaos-bin', basename(main));
   mkdirSync(folder, { recursive: true });
   // Test files do this in parallel, so the link is replaced atomically.
   const temporary = join(folder, randomUUID());
-  symlinkSync(program, temporary);
+  symlinkSync(main, temporary);
   renameSync(temporary, join(folder, 'raft-chaos'));
   return folder;
 }
@@ -48,7 +53,7 @@ export function start(
 ): RunningCommand {
   const child = spawn(process.execPath, [...v8Flags, program, ...args], {
     ...(directory === undefined ? {} : { cwd: directory }),
-    env: { ...process.env, ...stableOutput, ...environment },
+    env: { ...process.env, ...builtEnvironment, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let stdout = '';
@@ -93,9 +98,9 @@ export function run(
 }
 
 /**
- * Runs a command in this process, and captures its output by mocking `write`. A subprocess would
- * need a second of CPU time to start, and three more for JIT warm-up. Only for commands that exit
- * without a signal.
+ * Runs a command from source in this process, and captures its output by mocking `write`. A
+ * subprocess would need a second of CPU time to start, and three more for JIT warm-up. Only for
+ * commands that exit without a signal.
  */
 export async function runInProcess(
   args: readonly string[],
@@ -112,7 +117,7 @@ export async function runInProcess(
       return true;
     }),
   );
-  for (const [name, value] of Object.entries({ ...stableOutput, ...environment })) {
+  for (const [name, value] of Object.entries({ ...sourceEnvironment, ...environment })) {
     vi.stubEnv(name, value);
   }
   // Loading testcontainers adds a handler for good, which does nothing while there is another.

@@ -12,7 +12,7 @@ it("a pool's worker simulates and checks a run as this process does", () =>
     const options = specOf({ backend: 'sim', workload: 'append', nodeCount: 3, nemeses: [], timeLimitMs, rate: 10 }, 1);
     const { historySha256, results } = await simulateRun(options);
 
-    const worker = new URL('../../dist/runner/many/simulate.js', import.meta.url);
+    const worker = new URL('../../src/runner/many/simulate.ts', import.meta.url);
     const inWorker = await pool.run<Simulated>(worker, { spec: options }, { timeLimitMs });
     expect(inWorker).toMatchObject({ historySha256, outcome: { valid: true, outcomes: { ok: results.stats.ok } } });
   }));

@@ -3,8 +3,9 @@
 
 import { realpathSync } from 'node:fs';
 import { delimiter, join, relative, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { shellQuote, shellSplit } from '../escape.ts';
-import { builtFolder } from './package-folder.ts';
+import { ownModule } from './own-module.ts';
 
 /** Matches a command after a colon or in backticks, and captures its arguments. */
 const commandPattern =
@@ -23,7 +24,7 @@ export function withPasteableCommands(message: string): string {
 
 /** Returns the command that starts this installation of raft-chaos from the current folder. */
 function launcher(): string {
-  const program = join(builtFolder, 'cli/main.js');
+  const program = fileURLToPath(ownModule('../../cli/main.ts', import.meta.url));
 
   // Use the bare name if PATH leads to this installation. Skip `node_modules/.bin`, which a package
   // manager adds to the PATH of this process, but not to that of the user's shell.
