@@ -1,5 +1,5 @@
 name: Nightly
-# The only scheduled workflow. It leaves a private repository of a free account minutes for CI, which
+# Together with weekly.yml, it leaves a private repository of a free account minutes for CI, which
 # test/ci/workflows.test.ts checks. The longer suites are started by hand: suites.yml and slow-tests.yml.
 on:
   schedule:
@@ -16,7 +16,7 @@ concurrency: nightly-${{ inputs.system }}
 jobs:
   nightly:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 28
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false, fetch-depth: 0 } # to list a new failure's commits
@@ -27,7 +27,7 @@ jobs:
           # Each system has its own ledger and issues.
           name: nightly${{ inputs.system && '-' }}${{ inputs.system }}
           system: ${{ inputs.system }}
-          budget: 30m
+          budget: 18m
       - name: Audit the runtime dependencies
         if: ${{ !cancelled() }}
         run: npm audit --omit=dev

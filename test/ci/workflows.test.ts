@@ -37,6 +37,7 @@ const skippedSteps = {
   "Run the README's test command": 'it needs macOS',
   "Run the README's first command": 'it needs Windows',
   'Replay the latest run': 'it needs Windows',
+  'Run the slow tests': 'these tests are among them',
   'Run a shard of the slow tests': 'these tests are among them',
   'Log in to the container registry': 'it needs GitHub',
   'Publish the base of runner images': 'test/kubernetes/runner-image.mjs runs its script, with another tarball',
@@ -107,15 +108,16 @@ it.each([
   ["the guide's recipe", [gitHubRecipe]],
 ])('the schedule of %s leaves a free account a quarter of its minutes', (_, sources) => {
   const freeMinutesPerMonth = 2000;
-  let minutesPerDay = 0;
+  let minutesPerMonth = 0;
   for (const { on, jobs } of sources.map((source) => parse(source) as Workflow)) {
     for (const { cron } of on.schedule ?? []) {
       expect(cron, 'a schedule starts at most once a day').toMatch(/^\d+ \d+ /);
+      const startsPerMonth = /\* \* \d$/.test(cron) ? 5 : 31;
       for (const job of Object.values(jobs)) {
         // A matrix, a called workflow or another runner would multiply the minutes.
-        expect([job['runs-on'], job.strategy]).toEqual(['ubuntu-latest', undefined]);
+        expect([job['runs-on'], job.strategy]).toEqual([expect.stringMatching(/^ubuntu-(latest|[\d.]+)$/), undefined]);
         const timeout = job['timeout-minutes'] ?? 360;
-        minutesPerDay += timeout;
+        minutesPerMonth += startsPerMonth * timeout;
         for (const budget of job.steps?.flatMap((step) => step.with?.['budget'] ?? []) ?? []) {
           const minutes = Number(String(budget).replace(/m$/, ''));
           expect(minutes, 'the budget leaves time to build and report').toBeLessThanOrEqual(timeout - 10);
@@ -123,8 +125,14 @@ it.each([
       }
     }
   }
-  expect(minutesPerDay).toBeGreaterThan(0);
-  expect(31 * minutesPerDay).toBeLessThanOrEqual(0.75 * freeMinutesPerMonth);
+  expect(minutesPerMonth).toBeGreaterThan(0);
+  expect(minutesPerMonth).toBeLessThanOrEqual(0.75 * freeMinutesPerMonth);
+});
+
+it('the slow tests run once a week', () => {
+  const { on, jobs } = parse(readRepoFile('.github/workflows/weekly.yml')) as Workflow;
+  expect(on.schedule).toEqual([{ cron: expect.stringMatching(/^\d+ \d+ \* \* \d$/) }]);
+  expect(jobs['slow-tests']?.steps?.at(-1)?.run).toMatch(/npm run test:slow\n$/);
 });
 
 it('the GitLab recipe installs the engine and its command, which Debian 13 packages separately', () => {
