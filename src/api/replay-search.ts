@@ -6,7 +6,6 @@
 // Failures are compared by their signature, which identifies a failure across runs.
 
 import { ChaosError } from '../base/errors.ts';
-import { addToList } from '../base/multimap.ts';
 import { type AnalyzedRun, type Recurrence, recurrenceIn, type TargetFailure } from '../controller/recurrence.ts';
 import { signaturesOf } from '../controller/signature.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
@@ -135,7 +134,7 @@ export function describeAttempts(outcome: Recurrence, attempts: readonly ReplayA
   for (const attempt of attempts) {
     const result = describeResult(attempt);
     if (attempt.kind === 'nearby-seed') {
-      addToList(seedsByResult, result, String(attempt.seed));
+      seedsByResult.getOrInsert(result, []).push(String(attempt.seed));
     } else {
       sentences.push(`${attempt.kind === 'replay' ? 'The replay' : 'The run before shrinking'} ${result}`);
     }

@@ -5,7 +5,6 @@
 // Of anomalies that are not listed, only the count and the marks are known.
 
 import { formatCount, plural } from '../base/format.ts';
-import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
 import {
   anomalyKind,
@@ -187,10 +186,7 @@ function groupKinds(
 type Groups = Map<string, string[]>;
 
 function groupByFamily(kinds: readonly string[]): Groups {
-  const groups: Groups = new Map();
-  for (const kind of kinds) {
-    addToList(groups, anomalyKind(kind).family ?? `only ${kind}`, kind);
-  }
+  const groups = Map.groupBy(kinds, (kind) => anomalyKind(kind).family ?? `only ${kind}`);
 
   for (const [family, group] of groups) {
     // Violations of Raft's invariants stay in the order in which they happened.

@@ -7,7 +7,6 @@
 // To keep results small, only the first few anomalies of each kind are *listed*, that is, described
 // in full. The others are only counted.
 
-import { addToList } from '../base/multimap.ts';
 import { sumOf } from '../base/numbers.ts';
 import type { DiscardedChange } from '../base/ports/conditions.ts';
 import type { Caveat } from '../history/event-values.ts';
@@ -441,7 +440,7 @@ export class AnomalyCollector {
     const count = this.count(kind) + 1;
     this.#counts.set(kind, count);
     if (mark !== undefined && mark >= 0) {
-      addToList(this.#marks, kind, mark);
+      this.#marks.getOrInsert(kind, []).push(mark);
     }
     if (describe !== undefined && count <= maxListedPerKind) {
       this.anomalies.push({ kind, ...describe() });
@@ -464,7 +463,7 @@ export class AnomalyCollector {
     }
     for (const [kind, indices] of Object.entries(marks ?? {})) {
       for (const mark of indices) {
-        addToList(this.#marks, kind, mark);
+        this.#marks.getOrInsert(kind, []).push(mark);
       }
     }
   }

@@ -12,9 +12,7 @@ export class CutLinkTable {
     const cutLinks = this.#byFault.getOrInsertComputed(fault, () => new Map<string, Link>());
     const previousSize = cutLinks.size;
     for (const link of links) {
-      if (!cutLinks.has(linkKey(link))) {
-        cutLinks.set(linkKey(link), { from: link.from, to: link.to });
-      }
+      cutLinks.getOrInsert(linkKey(link), { from: link.from, to: link.to });
     }
     return [...cutLinks.values()].slice(previousSize);
   }

@@ -29,13 +29,9 @@ export interface HistoryFile extends ParsedHistory {
 
 /** Reads a complete history, following the same rules as `streamHistory`. */
 export function readHistory(path: string, format: HistoryFormat | 'auto' = 'auto', options?: ReadOptions): HistoryFile {
-  const source = new FileSource(path);
-  try {
-    const pass = new FilePass(source, format, options);
-    return { format: pass.format, ...pass.readAll() };
-  } finally {
-    source.close();
-  }
+  using source = new FileSource(path);
+  const pass = new FilePass(source, format, options);
+  return { format: pass.format, ...pass.readAll() };
 }
 
 /**
@@ -56,33 +52,29 @@ export function streamHistory<T>(
   consume: (history: HistoryStream) => T,
   options?: ReadOptions,
 ): T {
-  const source = new FileSource(path);
+  using source = new FileSource(path);
+  const first = new FilePass(source, format, options);
   try {
-    const first = new FilePass(source, format, options);
-    try {
-      const result = consume(first.stream(warn));
-      if (!first.isOutOfOrder) {
-        return result;
-      }
-    } catch (thrown) {
-      if (!first.isOutOfOrder) {
-        throw first.withLocation(thrown);
-      }
+    const result = consume(first.stream(warn));
+    if (!first.isOutOfOrder) {
+      return result;
     }
+  } catch (thrown) {
+    if (!first.isOutOfOrder) {
+      throw first.withLocation(thrown);
+    }
+  }
 
-    // The first pass saw the operations in the wrong order, so its result or error means nothing.
-    const second = new FilePass(source, first.format, options);
-    const { operations, warnings, cut } = second.readAll();
-    for (const warning of warnings) {
-      warn(warning);
-    }
-    try {
-      return consume({ format: second.format, operations, lineOf: second.lineOf, cut: () => cut });
-    } catch (thrown) {
-      throw second.withLocation(thrown);
-    }
-  } finally {
-    source.close();
+  // The first pass saw the operations in the wrong order, so its result or error means nothing.
+  const second = new FilePass(source, first.format, options);
+  const { operations, warnings, cut } = second.readAll();
+  for (const warning of warnings) {
+    warn(warning);
+  }
+  try {
+    return consume({ format: second.format, operations, lineOf: second.lineOf, cut: () => cut });
+  } catch (thrown) {
+    throw second.withLocation(thrown);
   }
 }
 

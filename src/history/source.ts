@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { closeSync, fstatSync, mkdtempSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fstatSync, mkdtempDisposableSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { asChaosError, UsageError } from '../base/errors.ts';
@@ -45,7 +45,7 @@ export class FileSource {
     }
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const fd of this.#ownFds) {
       closeSync(fd);
     }
@@ -122,12 +122,8 @@ function gunzip(path: string, inputFd: number, outputFd: number): 'whole' | 'cut
 
 /** Creates a temporary file and unlinks it, so that the OS reclaims it even after a crash. */
 function createAnonymousFile(): number {
-  const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-'));
-  try {
-    return openSync(join(folder, 'history'), 'wx+');
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'raft-chaos-'));
+  return openSync(join(folder.path, 'history'), 'wx+');
 }
 
 function withReadError<T>(path: string, call: () => T): T {

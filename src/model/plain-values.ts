@@ -79,16 +79,12 @@ function write(value: unknown): void {
  * names.
  */
 function encodeString(text: string): Uint8Array {
-  const cached = encodedStrings.get(text);
-  if (cached !== undefined) {
-    return cached;
-  }
-  const bytes = new ByteWriter().text(text).finish().slice();
-  if (encodedStrings.size >= maxCachedStrings) {
-    encodedStrings.clear();
-  }
-  encodedStrings.set(text, bytes);
-  return bytes;
+  return encodedStrings.getOrInsertComputed(text, () => {
+    if (encodedStrings.size >= maxCachedStrings) {
+      encodedStrings.clear();
+    }
+    return new ByteWriter().text(text).finish().slice();
+  });
 }
 
 const encodedStrings = new Map<string, Uint8Array>();

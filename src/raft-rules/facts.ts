@@ -82,12 +82,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
    */
   recordVote(node: string, candidate: string, term: number): void {
     const votes = this.#votes.getOrInsertComputed(node, () => new Map<number, string>());
-    const earlier = votes.get(term);
-    if (earlier === undefined) {
-      votes.set(term, candidate);
-    } else {
-      this.check(checkSingleVote(node, term, candidate, earlier));
-    }
+    this.check(checkSingleVote(node, term, candidate, votes.getOrInsert(term, candidate)));
   }
 
   /** Forgets the votes of a node whose data a fault has destroyed. */
@@ -120,10 +115,8 @@ export class ProtocolHistory<E extends { readonly term: number }> {
   recordEntry(node: string, index: number, entry: E, previousTerm: number): void {
     const key = entryKey(index, entry.term);
     const logged = { node, entry, previousTerm };
-    const existing = this.#entries.get(key);
-    if (existing === undefined) {
-      this.#entries.set(key, logged);
-    } else {
+    const existing = this.#entries.getOrInsert(key, logged);
+    if (existing !== logged) {
       this.check(checkLogMatching(index, logged, existing, this.#kind.isSame));
     }
   }
@@ -160,12 +153,8 @@ export class ProtocolHistory<E extends { readonly term: number }> {
    * covers them.
    */
   recordDelivery(node: string, index: number, position: number): void {
-    const existing = this.#positions.get(index);
-    if (existing === undefined) {
-      this.#positions.set(index, { position, node });
-    } else {
-      this.check(checkDeliveryCount(node, index, position, existing.position, existing.node));
-    }
+    const first = this.#positions.getOrInsert(index, { position, node });
+    this.check(checkDeliveryCount(node, index, position, first.position, first.node));
   }
 
   /** Compares a node's snapshot with the committed entries that it covers. */

@@ -80,12 +80,7 @@ function copyPlainData(root: unknown, onInstance: (instance: object) => void): u
     if (!isObject(value)) {
       return value;
     }
-    let copy = copies.get(value);
-    if (copy === undefined) {
-      copy = beginCopy(value);
-      copies.set(value, copy);
-    }
-    return copy;
+    return copies.getOrInsertComputed(value, beginCopy);
   };
 
   const rootCopy = copyOf(root);

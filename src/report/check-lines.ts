@@ -2,7 +2,6 @@
 // file for any history, so it must not import the harness.
 
 import { abbreviate, plural } from '../base/format.ts';
-import { addToList } from '../base/multimap.ts';
 import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { type CheckerResult, checkMarks, checkOutcome, type Results } from '../checker/verdict.ts';
@@ -124,7 +123,7 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[],
   const foundKinds = [...new Set(anomalies.map(({ kind }) => kind))];
   for (const kind of foundKinds) {
     const count = anomalies.filter((anomaly) => anomaly.kind === kind).length + (unlisted[kind] ?? 0);
-    addToList(violations, guaranteeOf(kind), countAnomalies(kind, count));
+    violations.getOrInsert(guaranteeOf(kind), []).push(countAnomalies(kind, count));
   }
   const laterKinds = [...new Set(otherFinalStates.flatMap(({ kinds }) => kinds))];
   for (const name of laterKinds.map(guaranteeOf).filter((guarantee) => !violations.has(guarantee))) {

@@ -6,7 +6,6 @@
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, formatList, plural } from '../base/format.ts';
-import { addToList } from '../base/multimap.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
 import { describeUnexplained } from '../checker/health/failed-requests.ts';
 import { notTried } from '../checker/health/fault-coverage.ts';
@@ -177,11 +176,8 @@ function unreachedCases(hardCases: readonly HardCaseRecord[]): readonly HardCase
 /** Says why hard cases were missed, or only tried. Cases with the same reason share a line. */
 function describeUnreached({ hardCases = [] }: Results, kind: 'missed' | 'tried'): string[] {
   const attempts = unreachedCases(hardCases).filter(({ isTried }) => kind === (isTried ? 'tried' : 'missed'));
-  const titlesByReason = new Map<string, string[]>();
-  for (const { title, outcome } of attempts) {
-    addToList(titlesByReason, outcome, `"${title}"`);
-  }
-  return [...titlesByReason].map(([reason, titles]) => {
+  return [...Map.groupBy(attempts, ({ outcome }) => outcome)].map(([reason, cases]) => {
+    const titles = cases.map(({ title }) => `"${title}"`);
     if (titles.length === 1) {
       return `the hard case ${titles[0]}, because ${reason}`;
     }

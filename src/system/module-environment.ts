@@ -122,9 +122,7 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
   }
 
   const module = await load();
-  if (!readAtLoad.has(file)) {
-    readAtLoad.set(file, new Map(accessed));
-  }
+  readAtLoad.getOrInsert(file, new Map(accessed));
   return module;
 }
 

@@ -64,10 +64,7 @@ export function probedActions(
 ) {
   return {
     changeMembers: async (node, { voters, learners }) => {
-      const found = addressesAt(node);
-      // Await only a real promise. The built-in node also uses these actions, and in its simulation
-      // virtual time could advance during a needless `await`.
-      const addressOf = typeof found === 'function' ? found : await found;
+      const addressOf = await addressesAt(node);
       const byName = (members: readonly NodeDescriptor[]) =>
         Object.fromEntries(members.map((member) => [member.name, addressOf(member)]));
       return await post(node, '/members', { voters: byName(voters), learners: byName(learners) });

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TlsOptions } from '../../src/base/ports/network.ts';
@@ -42,14 +42,10 @@ function withTempFolder<T>(
     write: (file: string, text: string) => void,
   ) => T,
 ): T {
-  const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-certificates-'));
-  try {
-    return use(
-      (...args) => void execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' }),
-      (file) => readFileSync(join(folder, file), 'utf8'),
-      (file, text) => writeFileSync(join(folder, file), text),
-    );
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'raft-chaos-certificates-'));
+  return use(
+    (...args) => void execFileSync('openssl', args, { cwd: folder.path, stdio: 'pipe' }),
+    (file) => readFileSync(join(folder.path, file), 'utf8'),
+    (file, text) => writeFileSync(join(folder.path, file), text),
+  );
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DiskFault } from '../../src/base/ports/conditions.ts';
@@ -106,11 +106,7 @@ export async function withProgramFiles<Result>(
   files: Readonly<Record<string, string>>,
   use: (folder: string) => Promise<Result>,
 ): Promise<Result> {
-  const folder = mkdtempSync(join(tmpdir(), 'sim-program-'));
-  try {
-    writeFiles(folder, files);
-    return await use(folder);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'sim-program-'));
+  writeFiles(folder.path, files);
+  return await use(folder.path);
 }

@@ -53,8 +53,7 @@ export class SecretValues {
     if (this.size === 0) {
       return text;
     }
-    const escapeHead = (head: string): string => head.replaceAll(/\W/g, '\\$&');
-    this.#heads ??= new RegExp([...this.#spellingsByHead.keys()].map(escapeHead).join('|'), 'g');
+    this.#heads ??= new RegExp([...this.#spellingsByHead.keys()].map(RegExp.escape).join('|'), 'g');
 
     let result = '';
     let copiedUpTo = 0;

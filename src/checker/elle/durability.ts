@@ -4,7 +4,6 @@
 // value that it wrote or read (`operands`).
 
 import { plural } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { AnomalyCollector } from '../verdict.ts';
 import {
   type Analysis,
@@ -110,7 +109,7 @@ function finalReadsByKey(transactions: Transactions): Map<number, number[]> {
   const readsOf = new Map<number, number[]>();
   for (const reader of findFinalReads(transactions)) {
     for (let mop = starts[reader]!; mop < starts[reader + 1]!; mop++) {
-      addToList(readsOf, keys[mop]!, mop);
+      readsOf.getOrInsert(keys[mop]!, []).push(mop);
     }
   }
   return readsOf;

@@ -69,13 +69,8 @@ export class LostUpdateDetector {
       return read;
     }
 
-    const conflicts = this.#conflicts.get(slot);
     const first = { read: this.#reads[slot]!, write: this.#writes[slot]! };
-    if (conflicts === undefined) {
-      this.#conflicts.set(slot, [first, { read, write }]);
-    } else {
-      conflicts.push({ read, write });
-    }
+    this.#conflicts.getOrInsert(slot, [first]).push({ read, write });
     return read;
   }
 

@@ -12,7 +12,6 @@
 //   operands   0   1   1    x = 5 is version 0, and y = 6 is version 1
 
 import { IntList } from '../../base/int-list.ts';
-import { addToList } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import { precedesFinalReads } from '../../history/events.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
@@ -193,7 +192,7 @@ class TransactionReader {
     }
 
     if (type === 'invoke') {
-      addToList(this.#pending, process, { position, operation });
+      this.#pending.getOrInsert(process, []).push({ position, operation });
       return;
     }
     const invocation = this.#takeInvocation(operation);

@@ -91,10 +91,7 @@ export class Versions {
       this.writers.set(version, microOperation);
     } else if (!this.duplicateWrites.has(version)) {
       this.duplicateWrites.set(version, microOperation);
-      const key = this.keys.at(version);
-      if (!this.ambiguous.has(key)) {
-        this.ambiguous.set(key, version);
-      }
+      this.ambiguous.getOrInsert(this.keys.at(version), version);
     }
   }
 

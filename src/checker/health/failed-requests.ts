@@ -4,7 +4,6 @@
 import { shortenError } from '../../base/error-text.ts';
 import { formatCount, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { addToList } from '../../base/multimap.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
 import type { ErrorGroup } from '../verdict.ts';
@@ -245,10 +244,9 @@ export function mergeErrors<Group extends ErrorGroup>(groups: readonly Group[]):
  * that it logged, and different causes must stay apart.
  */
 function mergeVariants<Group extends ErrorGroup>(groups: readonly Group[]): Group[] {
-  const variants = new Map<string, Group[]>();
-  for (const group of groups) {
-    addToList(variants, [group.message.split('; ')[0], group.status, group.source].join(), group);
-  }
+  const variants = Map.groupBy(groups, ({ message, status, source }) =>
+    [message.split('; ')[0], status, source].join(),
+  );
   return mergeErrors(
     [...variants.values()].flatMap((similar) => {
       const { message, example = message } = similar[0]!;

@@ -267,9 +267,7 @@ function checkForks({ pair, keys }: Read, partialReads: PartialReads, findings: 
     const byMissedKey = partialReads.getOrInsertComputed(id, () => new Map<Identity, PartialRead>());
     for (const { key: other } of unseen) {
       const otherId = identityOf(other);
-      if (!byMissedKey.has(otherId)) {
-        byMissedKey.set(otherId, { pair, key, value });
-      }
+      byMissedKey.getOrInsert(otherId, { pair, key, value });
 
       const reverse = partialReads.get(otherId)?.get(id);
       // Report at most one fork per read, because all of the read's keys reveal the same fork.

@@ -1,5 +1,4 @@
 import { formatList, plural } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
 import { findVersionCycles, followsAll } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
@@ -159,7 +158,7 @@ function collectRegisters(history: readonly Operation[], initial: unknown): Map<
       continue;
     }
     const { index, value } = f === 'read' && isOk(pair) ? pair.completion : invocation;
-    addToList(register.sessions, process, {
+    register.sessions.getOrInsert(process, []).push({
       kind: f === 'read' ? 'read' : 'write',
       version: identityOf(value) === initialIdentity ? initialState : identityOf(value),
       value: value ?? null,

@@ -75,9 +75,7 @@ export function longestOrders(problem: Problem, budget: Budget): readonly LegalP
     const firstEnd = earliestCompletion(calls, remaining);
     const blocked = remaining.filter((index) => calls[index]!.required && calls[index]!.invoked < firstEnd);
     const key = `${blocked.join(' ')} ${model.stateKey(state)}`;
-    if (!orders.has(key)) {
-      orders.set(key, { steps: pathToSteps(path), blocked });
-    }
+    orders.getOrInsertComputed(key, () => ({ steps: pathToSteps(path), blocked }));
   }
   return [...orders.values()];
 }

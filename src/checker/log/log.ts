@@ -12,7 +12,6 @@
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { truncateMiddle } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type AnomalyCollector, sortedIndices } from '../verdict.ts';
@@ -169,7 +168,7 @@ export class Log {
       const id = `${position} ${witness.reader ?? ''}`;
       if (!known.has(id)) {
         known.add(id);
-        addToList(this.conflicts, position, claimBy(witness, entry, position));
+        this.conflicts.getOrInsert(position, []).push(claimBy(witness, entry, position));
       }
     }
   }

@@ -11,7 +11,6 @@
 // missing index or position.
 
 import { formatList } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { type Claim, claimsOf, type Entry, type Log, none, quote, type Witness } from './log.ts';
 
 /** Reports what is wrong with the claims about a log. Returns the entries reported as lost. */
@@ -58,12 +57,8 @@ function disputedPositions(log: Log): Disputes {
 
 /** The claims about each entry that was claimed at several positions. */
 function movedEntries(log: Log): Map<Entry, readonly Claim[]> {
-  const elsewhere = new Map<Entry, Claim[]>();
-  for (const claim of [...log.conflicts.values()].flat()) {
-    if (claim.position !== claim.entry.position) {
-      addToList(elsewhere, claim.entry, claim);
-    }
-  }
+  const moved = [...log.conflicts.values()].flat().filter(({ position, entry }) => position !== entry.position);
+  const elsewhere = Map.groupBy(moved, ({ entry }) => entry);
   return new Map([...elsewhere].map(([entry, claims]) => [entry, [...claimsOf(entry), ...claims]]));
 }
 

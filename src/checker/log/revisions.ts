@@ -7,7 +7,6 @@
 // they are matched by revision once the whole history has been read.
 
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { addToList } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Fields } from '../../base/value-checks.ts';
 import type { AnomalyCollector } from '../verdict.ts';
@@ -187,7 +186,7 @@ export class Revisions {
     const byDeletedKey = new Map<string, Entry[]>();
     for (const entry of this.log.entries.filter(isUnplaced)) {
       for (const key of this.#updates.get(entry)!.deletes) {
-        addToList(byDeletedKey, key, entry);
+        byDeletedKey.getOrInsert(key, []).push(entry);
       }
     }
 

@@ -7,7 +7,6 @@
 // `read-end` returns the log's last position.
 
 import { formatCount, formatList, plural } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { sumOf } from '../../base/numbers.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { DeliveriesValue, Operation } from '../../history/operation.ts';
@@ -239,7 +238,7 @@ class BroadcastLog {
       entry.invoked = invocation.index;
     }
     const attempt: Attempt = { invoked: invocation.index, completed: none, hasFailed: false };
-    addToList(this.#attempts, entry, attempt);
+    this.#attempts.getOrInsert(entry, []).push(attempt);
 
     return (completion) => {
       attempt.completed = completion.index;

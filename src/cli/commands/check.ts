@@ -60,12 +60,8 @@ function isSmallFile(path: string): boolean {
   if (!input.isFile() || input.size > smallFileShare * getHeapStatistics().heap_size_limit) {
     return false;
   }
-  const source = new FileSource(path);
-  try {
-    return !source.isGzip();
-  } finally {
-    source.close();
-  }
+  using source = new FileSource(path);
+  return !source.isGzip();
 }
 
 /**

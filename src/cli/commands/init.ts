@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { configFiles } from '../../base/config-files.ts';
 import { UsageError, writeError } from '../../base/errors.ts';
-import { builtFolder } from '../../base/real/package-folder.ts';
+import { packageFolder } from '../../base/real/package-folder.ts';
 import { type SystemKind, systemKinds } from '../../system/kind.ts';
 import { composeFiles, generateSystemSource } from '../compose-system.ts';
 import { Terminal } from '../terminal.ts';
@@ -71,5 +71,5 @@ export function configure(command: Command): void {
 
 /** Reads a template for a new system from the package's `systems/starter` folder. */
 function readTemplate(name: string): string {
-  return readFileSync(join(dirname(builtFolder), 'systems', 'starter', name), 'utf8');
+  return readFileSync(join(packageFolder, 'systems', 'starter', name), 'utf8');
 }

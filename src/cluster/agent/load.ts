@@ -115,8 +115,7 @@ class ThreadWaits {
   /** Returns null if the thread has exited, or the kernel lacks scheduler statistics. */
   #readTimes(name: string): ThreadTimes | null {
     try {
-      const file = this.#files.get(name) ?? openSync(`${name}/schedstat`, 'r');
-      this.#files.set(name, file);
+      const file = this.#files.getOrInsertComputed(name, () => openSync(`${name}/schedstat`, 'r'));
       const length = readSync(file, this.#line, 0, this.#line.length, 0);
       const fields = this.#line.toString('latin1', 0, length).split(' ');
       return fields.length < 2 ? null : { cpuMs: Number(fields[0]) / 1e6, waitedMs: Number(fields[1]) / 1e6 };

@@ -1,4 +1,5 @@
-import { closeSync, constants, openSync, statSync, writeSync } from 'node:fs';
+import { constants, statSync, writeSync } from 'node:fs';
+import { openFile } from '../../base/real/open-file.ts';
 import type { NodeProcesses } from './processes.ts';
 import type { AgentHandlers } from './protocol.ts';
 
@@ -18,12 +19,8 @@ function writeLineBreak(path: string): void {
   try {
     // Only a pipe leads to the engine. A file may be the node's own.
     if (statSync(path).isFIFO()) {
-      const pipe = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
-      try {
-        writeSync(pipe, '\n');
-      } finally {
-        closeSync(pipe);
-      }
+      using pipe = openFile(path, constants.O_WRONLY | constants.O_NONBLOCK);
+      writeSync(pipe.fd, '\n');
     }
   } catch {
     // The process has exited or closed the stream, and so the engine has ended its last line.

@@ -89,8 +89,7 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
 
 /** Finds or creates a round. A new one displaces the oldest if there are too many. */
 function getRound(rounds: Map<number, ProbeRound>, roundId: number): ProbeRound {
-  const round = rounds.get(roundId) ?? { senders: new Set<string>() };
-  rounds.set(roundId, round);
+  const round = rounds.getOrInsert(roundId, { senders: new Set<string>() });
   if (rounds.size > maxRounds) {
     const [oldestId] = rounds.keys();
     rounds.delete(oldestId!);

@@ -1,5 +1,6 @@
-import { closeSync, openSync, readSync } from 'node:fs';
+import { readSync } from 'node:fs';
 import { traceFile } from '../../base/harness-files.ts';
+import { openFile } from '../../base/real/open-file.ts';
 import type { NodeProcesses } from './processes.ts';
 import type { AgentHandlers } from './protocol.ts';
 
@@ -24,12 +25,8 @@ function readTrace(roots: readonly string[], start: number, maxBytes: number): s
   const bytes = Buffer.allocUnsafe(maxBytes);
   for (const root of roots) {
     try {
-      const file = openSync(`${root}${traceFile}`, 'r');
-      try {
-        return bytes.toString('base64', 0, readSync(file, bytes, 0, maxBytes, start));
-      } finally {
-        closeSync(file);
-      }
+      using file = openFile(`${root}${traceFile}`, 'r');
+      return bytes.toString('base64', 0, readSync(file.fd, bytes, 0, maxBytes, start));
     } catch {
       // The process has exited, or has no trace.
     }

@@ -8,8 +8,9 @@
 //
 // Writes go through `/proc/PID/mem`, which gives that process a private copy of the page.
 
-import { closeSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
+import { readFileSync, readSync, writeSync } from 'node:fs';
 import { ChaosError } from '../../base/errors.ts';
+import { openFile } from '../../base/real/open-file.ts';
 import { listOrEmpty, readOrEmpty } from './processes.ts';
 import type { ClockShifts } from './protocol.ts';
 import type { Processor } from './system-calls.ts';
@@ -256,10 +257,9 @@ export function writeMemory(mapping: VdsoMapping, offset: number, bytes: Buffer)
 
 /** Does nothing if the mapping has ended. Throws `no-clock-faults` if the kernel refuses access. */
 function withMemory(mapping: VdsoMapping, flags: 'r' | 'r+', use: (fd: number) => number): void {
-  let fd: number | null = null;
   try {
-    fd = openSync(`/proc/${mapping.pid}/mem`, flags);
-    use(fd);
+    using memory = openFile(`/proc/${mapping.pid}/mem`, flags);
+    use(memory.fd);
   } catch (cause) {
     if (!isCurrent(mapping)) {
       return;
@@ -273,9 +273,5 @@ function withMemory(mapping: VdsoMapping, flags: 'r' | 'r+', use: (fd: number) =
         cause,
       },
     );
-  } finally {
-    if (fd !== null) {
-      closeSync(fd);
-    }
   }
 }

@@ -120,9 +120,7 @@ export function connectTestcontainers(docker: Docker): Promise<ContainerRuntimeC
     await requireSameEngine(docker, client.container.dockerode);
     return client;
   };
-  const client = testcontainersClients.get(docker) ?? connect();
-  testcontainersClients.set(docker, client);
-  return client;
+  return testcontainersClients.getOrInsertComputed(docker, connect);
 }
 
 async function requireSameEngine(own: Docker, other: Docker): Promise<void> {

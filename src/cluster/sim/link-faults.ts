@@ -26,9 +26,7 @@ export class LinkFaults {
   cut(fault: string, links: readonly Link[]): void {
     for (const link of this.#cuts.add(fault, links)) {
       const name = linkKey(link);
-      if (!this.#droppedAtCut.has(name)) {
-        this.#droppedAtCut.set(name, this.#droppedCount(link));
-      }
+      this.#droppedAtCut.getOrInsert(name, this.#droppedCount(link));
       this.#network.cut(link.from, link.to);
     }
     this.#onChange();

@@ -535,15 +535,9 @@ export class Clients {
   }
 
   #clientOf(worker: Worker, node: string): Client {
-    const existing = worker.clients.get(node);
-    if (existing !== undefined) {
-      return existing;
-    }
     const hasLongTimeout =
       worker.index === spareClient || Math.floor(worker.index / this.#settings.nodes.length) % 2 === 0;
-    const client = this.#ports.openClient(node, hasLongTimeout);
-    worker.clients.set(node, client);
-    return client;
+    return worker.clients.getOrInsertComputed(node, () => this.#ports.openClient(node, hasLongTimeout));
   }
 
   /**

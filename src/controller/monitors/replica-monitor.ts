@@ -96,10 +96,8 @@ export class ReplicaMonitor {
     if (this.#hasDiverged || this.#isStopped) {
       return;
     }
-    const first = this.#reports.get(index);
-    if (first === undefined) {
-      this.#reports.set(index, { node, digest });
-    } else if (first.digest !== digest) {
+    const first = this.#reports.getOrInsert(index, { node, digest });
+    if (first.digest !== digest) {
       this.#hasDiverged = true;
       recordEvent(this.#record, 'divergence', { index, reports: [first, { node, digest }] });
     } else if (first.node !== node) {

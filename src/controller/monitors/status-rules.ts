@@ -78,9 +78,7 @@ export class StatusRules {
     if (!(term > 0)) {
       return;
     }
-    if (!this.#termSeenNs.has(term)) {
-      this.#termSeenNs.set(term, timeNs);
-    }
+    this.#termSeenNs.getOrInsert(term, timeNs);
 
     // Terms and commit indexes never fall, and a stored term survives a restart.
     this.#checkFall('term', status, series);

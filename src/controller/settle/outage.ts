@@ -2,7 +2,6 @@
 // reason.
 
 import { formatList, formatMember } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { declinedAdvice } from '../../checker/health/gaps.ts';
 import { lastOutputLine } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
@@ -128,7 +127,7 @@ function describeLastErrors(silent: readonly SilentNode[]): readonly string[] {
   for (const { node, error, output } of silent) {
     const line = lastOutputLine(output);
     const lastOutput = line === null ? 'No output' : `Last output: ${line}`;
-    addToList(nodesByError, `${error}. ${lastOutput}.`, node);
+    nodesByError.getOrInsert(`${error}. ${lastOutput}.`, []).push(node);
   }
   return [...nodesByError].map(([error, nodes]) => `The last error of ${formatList(nodes.sort())}: ${error}`);
 }

@@ -2,7 +2,6 @@
 // that a read lacks may only be late, so the reads are repeated until they converge.
 
 import { plural } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { checkSafely, splitByKey } from '../../checker/compose.ts';
 import { minFailures } from '../../checker/health/liveness.ts';
 import { describeSlowness } from '../../checker/health/slow-operations.ts';
@@ -59,7 +58,7 @@ function findLastingFailures({ options, traits, requiredNodes }: Run, calls: rea
     // A timeout is no failure if the operation may wait for another client, as with a lock.
     const isBlocked = call.completion.error?.code === 'timeout' && traits.mayBlock(call);
     if (call.outcome === 'failed' && !isBlocked) {
-      addToList(failuresByRead, read, call);
+      failuresByRead.getOrInsert(read, []).push(call);
     } else {
       failuresByRead.delete(read);
     }

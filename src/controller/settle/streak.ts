@@ -4,7 +4,6 @@
 // An operation's *kind* is its `f`, such as `read`. A *route* is a group of similar operations. For
 // example, a read of key x on node n1 belongs to three: `read`, `read on n1` and `read of x`.
 
-import { addToList } from '../../base/multimap.ts';
 import { minFailedAttempts } from '../../checker/health/min-successes.ts';
 import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Attempt } from './attempts.ts';
@@ -92,7 +91,7 @@ export class Streak {
         // Neither a node nor a key is to blame for what other clients do, such as holding a lock.
         const routes = attempt.dependsOnOthers ? [call.f] : routesOf(call);
         for (const route of routes.filter((each) => !this.#servedRoutes.has(each))) {
-          addToList(errorsByRoute, route, call);
+          errorsByRoute.getOrInsert(route, []).push(call);
         }
       }
     }

@@ -1,7 +1,8 @@
-import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
+import { readFileSync, readSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
 import * as v from 'valibot';
 import { listDirectory, resolveFile } from '../../base/real/folder-files.ts';
+import { openFile } from '../../base/real/open-file.ts';
 import type { EntriesOf } from '../../base/stored-format.ts';
 import type { CrashOrigin, CrashOrigins } from '../../checker/health/crashes.ts';
 import type { ServerError, ServerErrors } from '../../checker/health/failed-requests.ts';
@@ -70,24 +71,20 @@ const chunkBytes = 1 << 20;
 const maxLineChars = 1 << 24;
 
 export function* readLines(path: string): Generator<string> {
-  const file = openSync(path, 'r');
-  try {
-    const decoder = new StringDecoder('utf8');
-    const chunk = Buffer.alloc(chunkBytes);
-    let partialLine = '';
-    for (let bytesRead = readSync(file, chunk); bytesRead > 0; bytesRead = readSync(file, chunk)) {
-      const lines = (partialLine + decoder.write(chunk.subarray(0, bytesRead))).split('\n');
-      partialLine = lines.pop() ?? '';
-      yield* lines;
-      if (partialLine.length >= maxLineChars) {
-        yield partialLine;
-        partialLine = '';
-      }
-    }
-    if (partialLine !== '') {
+  using file = openFile(path, 'r');
+  const decoder = new StringDecoder('utf8');
+  const chunk = Buffer.alloc(chunkBytes);
+  let partialLine = '';
+  for (let bytesRead = readSync(file.fd, chunk); bytesRead > 0; bytesRead = readSync(file.fd, chunk)) {
+    const lines = (partialLine + decoder.write(chunk.subarray(0, bytesRead))).split('\n');
+    partialLine = lines.pop() ?? '';
+    yield* lines;
+    if (partialLine.length >= maxLineChars) {
       yield partialLine;
+      partialLine = '';
     }
-  } finally {
-    closeSync(file);
+  }
+  if (partialLine !== '') {
+    yield partialLine;
   }
 }

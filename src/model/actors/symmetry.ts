@@ -62,13 +62,9 @@ export class Permutations<Local, Message, Input, History> {
    * "actor 1's input was delivered".
    */
   inputs(delivered: number): readonly number[] {
-    const cached = this.#inputs.get(delivered);
-    if (cached !== undefined) {
-      return cached;
-    }
-    const permuted = this.#inputMappings.map((mapping) => permuteBits(delivered, mapping));
-    this.#inputs.set(delivered, permuted);
-    return permuted;
+    return this.#inputs.getOrInsertComputed(delivered, () =>
+      this.#inputMappings.map((mapping) => permuteBits(delivered, mapping)),
+    );
   }
 
   /**

@@ -40,12 +40,8 @@ export async function searchInParallel<State, Action>(
   source: ModelSource,
   options: ParallelOptions,
 ): Promise<SearchResult<State, Action>> {
-  const search = new ParallelSearch(model, source, options);
-  try {
-    return await search.breadthFirst();
-  } finally {
-    await search.terminate();
-  }
+  await using search = new ParallelSearch(model, source, options);
+  return await search.breadthFirst();
 }
 
 interface WorkItem {
@@ -94,7 +90,7 @@ class ParallelSearch<State, Action> {
     return this.#result();
   }
 
-  async terminate(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.#startedThreads?.terminate();
   }
 

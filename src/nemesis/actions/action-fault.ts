@@ -13,7 +13,6 @@ import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { shortenError } from '../../base/error-text.ts';
 import { messageOf } from '../../base/errors.ts';
-import { addToList } from '../../base/multimap.ts';
 import { nowMs, sleep, withTimeout } from '../../base/ports/clock.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
@@ -59,7 +58,7 @@ export function createActionFault(target: ActionTarget, cluster: Cluster): Fault
 /** Resolves to the action's error, or to null if it succeeds. */
 async function runAction({ action, node, role }: ActionTarget, cluster: Cluster): Promise<string | null> {
   const failure = await callAction(action, node, cluster);
-  addToList(actionLogOf(cluster).calls, action, { node, role, hasSucceeded: failure === null });
+  actionLogOf(cluster).calls.getOrInsert(action, []).push({ node, role, hasSucceeded: failure === null });
   return failure?.message ?? null;
 }
 

@@ -98,9 +98,7 @@ export class ApplicationMonitor {
         if (payload.buffer.byteLength !== payload.length) {
           report('same-delivery', `delivers the message at position ${position} as a view into a larger buffer`);
         }
-        if (!this.#results.has(position)) {
-          this.#results.set(position, result);
-        }
+        this.#results.getOrInsert(position, result);
       },
 
       // Any node may be started on a store, and trusts its position without further evidence.

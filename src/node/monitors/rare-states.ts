@@ -198,9 +198,7 @@ export class StateCoverage {
       return;
     }
     this.#reached.add(otherStates.tornWrite);
-    if (!this.#tornWriteIndexes.has(node)) {
-      this.#tornWriteIndexes.set(node, 'recovering');
-    }
+    this.#tornWriteIndexes.getOrInsert(node, 'recovering');
   }
 
   /**

@@ -1,4 +1,3 @@
-import { addToList } from '../../base/multimap.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import type { AnomalyFocus } from '../../system/explanation.ts';
@@ -112,7 +111,7 @@ export class CitedEntries {
     this.#add({ index, term, operation: query.operation });
     for (const { operation } of matching) {
       if (operation !== null) {
-        addToList(this.#exact, operation, { index, term, operation });
+        this.#exact.getOrInsert(operation, []).push({ index, term, operation });
       }
     }
   }

@@ -200,9 +200,7 @@ export class ClusterView {
     }
 
     if (event.kind === 'vote' && event.granted === true) {
-      const voters = node.votesFor.get(event.term) ?? new Set();
-      voters.add(event.from);
-      node.votesFor.set(event.term, voters);
+      node.votesFor.getOrInsertComputed(event.term, () => new Set()).add(event.from);
     }
     // Ignore late responses to earlier prevote requests, as the protocol does. A current prevote is
     // for the term after the node's own.

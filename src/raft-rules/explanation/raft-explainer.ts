@@ -267,11 +267,7 @@ export class RaftExplainer implements TraceExplainer {
       return;
     }
 
-    const sinceNs = this.#electableSinceNs.get(name);
-    if (sinceNs === undefined) {
-      this.#electableSinceNs.set(name, this.#nowNs);
-      return;
-    }
+    const sinceNs = this.#electableSinceNs.getOrInsert(name, this.#nowNs);
     if (this.#nowNs - sinceNs > slowAfterNs && this.#context.isFirstMention(`${name} could lead term ${term + 1}`)) {
       const violation = this.#ifComplete(
         `, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`,

@@ -1,5 +1,4 @@
 import { formatList } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import type { StallCause } from '../../system/explanation.ts';
 import type { NodeView } from './cluster-view.ts';
 import type { StallActivity } from './stall-activity.ts';
@@ -24,7 +23,7 @@ export function describeElections(activity: StallActivity): StallCause {
   const ballot = ballotOf(activity, candidate)!;
   const votersByResponse = new Map<string, string[]>();
   for (const voter of view.nodes.filter((node) => node !== candidate)) {
-    addToList(votersByResponse, describeResponse(activity, candidate, voter, ballot), voter.name);
+    votersByResponse.getOrInsert(describeResponse(activity, candidate, voter, ballot), []).push(voter.name);
   }
   const responses = [...votersByResponse].map(([response, voters]) => `${formatList(voters)}: ${response}`);
   const supporters = [candidate.name, ...(votersByResponse.get('granted') ?? [])];

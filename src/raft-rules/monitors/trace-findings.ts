@@ -129,10 +129,8 @@ export class TraceFindings {
       return;
     }
     const key = `${violation.rule} ${violation.nodes} ${needs}`;
-    if (!this.#held.has(key)) {
-      const allNeeds = [...(requiredEvents.get(violation.rule) ?? []), ...needs];
-      this.#held.set(key, { violation: { timeNs: this.timeNs, ...violation }, needs: allNeeds });
-    }
+    const allNeeds = [...(requiredEvents.get(violation.rule) ?? []), ...needs];
+    this.#held.getOrInsert(key, { violation: { timeNs: this.timeNs, ...violation }, needs: allNeeds });
   }
 
   /** Returns the first proven violation of each rule, in order of time. */

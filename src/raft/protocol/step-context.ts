@@ -7,7 +7,6 @@
 // writes in progress, each with the last log index that it will make durable.
 
 import { assert, present } from '../../base/assert.ts';
-import { addToList } from '../../base/multimap.ts';
 import { latestConfiguration } from './configuration.ts';
 import type { Effect } from './events.ts';
 import { Log } from './log.ts';
@@ -252,7 +251,7 @@ export function replyToAll(
     if (origin === id) {
       context.emit({ type: 'reply', requestId, reply, afterWrite: 0 });
     } else {
-      addToList(forwarded, origin, { requestId, reply });
+      forwarded.getOrInsert(origin, []).push({ requestId, reply });
     }
   }
   for (const [origin, responses] of forwarded) {

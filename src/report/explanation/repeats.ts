@@ -8,7 +8,6 @@
 // series, so that the diagram still shows what happened just before it and just after it.
 
 import { formatCount } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import type { DiagramRow } from '../../system/explanation.ts';
 
 /** Collapsing a shorter series would save at most one row. */
@@ -39,7 +38,11 @@ function findSeries(rows: readonly DiagramRow[], cause: DiagramRow | null): numb
   const open = new Map<string, number[]>();
   for (const [index, row] of rows.entries()) {
     if (row !== cause && !isEssential(row) && (row.groupKey !== undefined || recurs(rows, index))) {
-      addToList(open, row.groupKey ?? row.text, index);
+      // Pages bundle this file, and older browsers lack `getOrInsert`.
+      const key = row.groupKey ?? row.text;
+      const series = open.get(key) ?? [];
+      series.push(index);
+      open.set(key, series);
     } else {
       ended.push(...open.values());
       open.clear();

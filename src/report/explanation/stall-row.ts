@@ -5,7 +5,6 @@
 
 import { shortenError } from '../../base/error-text.ts';
 import { formatList } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { mask } from '../../checker/mask.ts';
@@ -114,7 +113,7 @@ function describeErrors(stall: Stall, history: readonly Operation[]): StallCause
     const { process, time = 0, error, node = '' } = operation;
     const isRelevant = time >= (fromNs + untilNs) / 2 && process !== 'nemesis' && concerns(stall, node);
     if (isRelevant && error !== undefined && traits.outcomeOf(operation) !== 'declined') {
-      addToList(failuresByError, `${error.code} ${mask(error.message)}`, operation);
+      failuresByError.getOrInsert(`${error.code} ${mask(error.message)}`, []).push(operation);
     }
   }
 

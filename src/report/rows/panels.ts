@@ -9,7 +9,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { shortenError } from '../../base/error-text.ts';
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { markKind } from '../../checker/findings.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { indicesOf, nodeOf, type Operation, sessionOf } from '../../history/operation.ts';
@@ -79,12 +78,12 @@ function operationLabels({ findings, anomalies }: Results): ReadonlyMap<number, 
   const labels = new Map<number, string[]>();
   for (const finding of findings) {
     for (const index of finding.operations) {
-      addToList(labels, index, markKind(finding));
+      labels.getOrInsert(index, []).push(markKind(finding));
     }
   }
   for (const [anomalyIndex, { operations }] of anomalies.entries()) {
     for (const index of operations) {
-      addToList(labels, index, anomalyId(anomalyIndex));
+      labels.getOrInsert(index, []).push(anomalyId(anomalyIndex));
     }
   }
   return labels;
@@ -175,7 +174,7 @@ function logLabels(results: Results, lines: readonly LogLine[]): ReadonlyMap<num
       line === details['line'] && node === nodes?.[0] && `${stream}.log` === details['source'];
     const position = lines.findIndex(isCited);
     if (position >= 0) {
-      addToList(labels, position, anomalyId(anomalyIndex));
+      labels.getOrInsert(position, []).push(anomalyId(anomalyIndex));
     }
   }
   return labels;

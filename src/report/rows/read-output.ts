@@ -24,7 +24,7 @@ export function readOutput(folder: string, nodes: readonly string[]): NodeOutput
   for (const node of nodes) {
     for (const stream of ['stdout', 'stderr']) {
       const path = `${runFiles.nodes}/${node}/${stream}`;
-      const origins = linesOf(folder, `${path}.origins.jsonl`);
+      using origins = linesOf(folder, `${path}.origins.jsonl`);
 
       let line = 0;
       let chars = 0;
@@ -42,8 +42,6 @@ export function readOutput(folder: string, nodes: readonly string[]): NodeOutput
       } catch (error) {
         const { message } = asChaosError(error, `Cannot read ${path}.log`);
         problems.push(`${message.replaceAll(`${folder}/`, '')}.`);
-      } finally {
-        origins.return();
       }
     }
   }

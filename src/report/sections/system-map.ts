@@ -2,7 +2,6 @@
 // *wire* if one connected to the other.
 
 import { abbreviate } from '../../base/format.ts';
-import { addToList, addToSet } from '../../base/multimap.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
 import type { Link } from '../../cluster/cluster.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
@@ -107,7 +106,7 @@ function uniqueLinks(connections: readonly NodeConnection[]): readonly Link[] {
 function describeConnections(connections: readonly NodeConnection[]): string {
   const peers = new Map<string, Set<string>>();
   for (const { from, to } of connections) {
-    addToSet(peers, from, to);
+    peers.getOrInsertComputed(from, () => new Set()).add(to);
   }
   return [...peers].map(([from, to]) => `${from} connects to ${[...to].join(', ')}`).join('; ');
 }
@@ -121,7 +120,7 @@ function faultsByLink(bands: readonly FaultSpan[]): ReadonlyMap<string, readonly
   for (const band of bands.filter(({ fault }) => fault.effective)) {
     const { cut, degraded } = faultReach(band.fault);
     for (const link of [...cut.map(({ from, to }) => `${from} ${to}`), ...degraded]) {
-      addToList(linkFaults, link, band);
+      linkFaults.getOrInsert(link, []).push(band);
     }
   }
   return linkFaults;

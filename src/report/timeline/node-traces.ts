@@ -1,9 +1,7 @@
 // Reads each node's roles and commit indexes over time, for the report. They come from the node's
 // own trace, or else from its responses to status requests.
 
-import { addToList } from '../../base/multimap.ts';
 import { traceFilesIn } from '../../controller/store/trace-files.ts';
-import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { CommitPoint, NodeTrace, RoleChange, TraceGap } from '../../system/node-trace.ts';
@@ -47,15 +45,12 @@ export async function readTraces(
  * no trace. Times are on the run's clock.
  */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
-  const changesByNode = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
-  for (const { time = 0, value } of eventsOf(operations, 'node-role')) {
-    addToList(changesByNode, value.node, { time, value });
-  }
+  const changesByNode = Map.groupBy(eventsOf(operations, 'node-role'), ({ value }) => value.node);
 
   const commitsByNode = new Map<string, CommitPoint[]>();
   for (const { time = 0, value } of eventsOf(operations, 'commit-indexes')) {
     for (const [node, commitIndex] of Object.entries(value)) {
-      addToList(commitsByNode, node, { time, commitIndex });
+      commitsByNode.getOrInsert(node, []).push({ time, commitIndex });
     }
   }
 
@@ -63,7 +58,7 @@ export function observedRoles(operations: readonly Operation[], endNs: number): 
   for (const [node, changes] of changesByNode) {
     const roles: RoleChange[] = [];
     const gaps: TraceGap[] = [];
-    for (const [index, { time, value }] of changes.entries()) {
+    for (const [index, { time = 0, value }] of changes.entries()) {
       const { role, term } = value;
       const isRepeat = changes[index - 1]?.value.role === role && roles.at(-1)?.term === term;
       if (role === 'silent') {

@@ -2,7 +2,6 @@
 // that the page can zoom in anywhere (zoom.ts). A `pair` is an invocation with its completion.
 
 import { truncateText } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
 import { eventsOf } from '../../history/events.ts';
 import { indicesOf, nodeOf, type Operation } from '../../history/operation.ts';
 import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
@@ -89,7 +88,7 @@ export function usageSeries(history: readonly Operation[]): ChartData['usage'] {
     // An agent takes a sample on one request, and returns it on the next.
     const time = Math.round((events[at - 1]?.time ?? 0) / 1e7) / 100;
     for (const [node, usage] of Object.entries(value.usage ?? {})) {
-      addToList(byNode, node, { ...usage, time });
+      byNode.getOrInsert(node, []).push({ ...usage, time });
     }
   }
   return [...byNode.keys()].sort().map((node) => ({ node, samples: byNode.get(node)! }));

@@ -79,33 +79,29 @@ export async function runSeeds(seeds: SeedsRequest, context: Context): Promise<S
   );
 
   const settings = { ...seeds, folder, interrupt, isNightly: false };
-  const simulations = new SimulatedRuns(settings);
-  try {
-    const pool = test.backend === 'sim' ? simulations : containerRuns(seeds.parallel, settings);
-    const { runs, notValid } = await executeSeeds(seeds, test, pool, log, context);
-    const isStopped = interrupt.requested;
-    const worst = worstOf(notValid);
+  await using simulations = new SimulatedRuns(settings);
+  const pool = test.backend === 'sim' ? simulations : containerRuns(seeds.parallel, settings);
+  const { runs, notValid } = await executeSeeds(seeds, test, pool, log, context);
+  const isStopped = interrupt.requested;
+  const worst = worstOf(notValid);
 
-    // Later runs have usually taken the link. If shrinking succeeds, it takes it too.
-    if (worst?.folder) {
-      updateLatest(resolve(folder, worst.folder));
-    }
-    let shrunk: RunShrinkResult | null = null;
-    if (worst?.valid === false && worst.folder !== null && pool === simulations && shrinkMs > 0 && !isStopped) {
-      const { record, result } = await simulations.shrink(test, worst, worst.signatures[0]!.id, shrinkMs, context);
-      log.replace(worst, record);
-      shrunk = result;
-    }
-
-    const result = log.report({ wasInterrupted: isStopped });
-    const errorStatuses = notValid.flatMap((run) => (wasAborted(run) ? run.noVerdict!.status : []));
-    const status = mergeStatuses([result.status, ...errorStatuses]);
-    const worstSeed = status === exitStatus.valid ? null : (worst?.seed ?? null);
-    const ending = { firstSeed, requested: count, wasInterrupted: isStopped };
-    return { ...result, ...ending, kind: 'seeds', status, notValid, runs, worstSeed, shrunk };
-  } finally {
-    await simulations.close();
+  // Later runs have usually taken the link. If shrinking succeeds, it takes it too.
+  if (worst?.folder) {
+    updateLatest(resolve(folder, worst.folder));
   }
+  let shrunk: RunShrinkResult | null = null;
+  if (worst?.valid === false && worst.folder !== null && pool === simulations && shrinkMs > 0 && !isStopped) {
+    const { record, result } = await simulations.shrink(test, worst, worst.signatures[0]!.id, shrinkMs, context);
+    log.replace(worst, record);
+    shrunk = result;
+  }
+
+  const result = log.report({ wasInterrupted: isStopped });
+  const errorStatuses = notValid.flatMap((run) => (wasAborted(run) ? run.noVerdict!.status : []));
+  const status = mergeStatuses([result.status, ...errorStatuses]);
+  const worstSeed = status === exitStatus.valid ? null : (worst?.seed ?? null);
+  const ending = { firstSeed, requested: count, wasInterrupted: isStopped };
+  return { ...result, ...ending, kind: 'seeds', status, notValid, runs, worstSeed, shrunk };
 }
 
 /** For example, `6 of 9 runs: 5 valid, 1 invalid`. */
@@ -132,10 +128,9 @@ async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log
 
   const startMs = Date.now();
   const announce = () => context.emit({ type: 'swarm-start', elapsedMs: Date.now() - startMs });
-  let startTimer: NodeJS.Timeout | undefined;
+  using startTimer = test.backend === 'sim' ? setInterval(announce, 1000) : undefined;
   if (test.backend === 'sim') {
     announce();
-    startTimer = setInterval(announce, 1000);
   }
   const events = new EventQueue(context);
   const stored: RunResult[] = [];
@@ -158,18 +153,14 @@ async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log
     };
     return { test, index, seed: (firstSeed + index) % 2 ** 32, options, emit };
   };
-  try {
-    for await (const record of runMany(pool, { next, interrupt: context.interrupt, configured })) {
-      clearInterval(startTimer);
-      events.end(record.index);
-      log.add(record);
-      if (record.valid !== true) {
-        notValid.push(record);
-      }
-      shouldStop ||= request.keepGoing !== true && (record.valid === false || wasAborted(record));
-    }
-  } finally {
+  for await (const record of runMany(pool, { next, interrupt: context.interrupt, configured })) {
     clearInterval(startTimer);
+    events.end(record.index);
+    log.add(record);
+    if (record.valid !== true) {
+      notValid.push(record);
+    }
+    shouldStop ||= request.keepGoing !== true && (record.valid === false || wasAborted(record));
   }
   if (shouldStop && startedCount < count && request.keepGoing !== true) {
     loggerOf(context)('stopped after a failure; --keep-going runs all seeds');

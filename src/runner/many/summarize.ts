@@ -7,7 +7,6 @@
 
 import { availableParallelism, totalmem } from 'node:os';
 import { formatCount, formatList, plural } from '../../base/format.ts';
-import { addToSet } from '../../base/multimap.ts';
 import { quantile } from '../../base/numbers.ts';
 import { snapshotSubjects } from '../../checker/health/fault-coverage.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
@@ -198,7 +197,7 @@ function workloadsOf(parts: readonly TestRuns[], verdict: boolean) {
   const bySystem = new Map<string, Set<string>>();
   for (const { test, counted } of parts) {
     for (const { workload } of counted.filter(({ valid }) => valid === verdict)) {
-      addToSet(bySystem, systemOf(test), workload);
+      bySystem.getOrInsertComputed(systemOf(test), () => new Set()).add(workload);
     }
   }
   return Object.fromEntries([...bySystem].map(([system, workloads]) => [system, [...workloads].sort()]));

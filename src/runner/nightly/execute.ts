@@ -114,7 +114,7 @@ class RunTiming {
   measure({ test, variant }: ScheduledRun, timeLimitMs: number | undefined): Emit {
     const maxLoadMs = timeLimitMs ?? (variant ? variant.timeLimitMs + variant.maxExtensionMs : test.timeLimitMs);
     const isFirst = !this.#overheadsMs.has(test);
-    this.#overheadsMs.set(test, this.#overheadsMs.get(test) ?? []);
+    this.#overheadsMs.getOrInsert(test, []);
     const startMs = Date.now();
     const spentMs: Partial<Record<Phase, number>> = {};
     let last: { readonly phase: Phase; readonly atMs: number } = { phase: 'starting the cluster', atMs: startMs };

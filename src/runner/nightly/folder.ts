@@ -44,14 +44,14 @@ export function createNightly(nightlyDir: string, manifest: NightlyManifest): St
 }
 
 /**
- * Locks a nightly run so that two processes cannot execute the same runs. Resolves to a function
- * that releases the lock. The lock is also released when this process exits. Rejects with an
- * `already-running` UsageError if another process holds the lock.
+ * Locks a nightly run so that two processes cannot execute the same runs. The lock is released when
+ * it is disposed, or when this process exits. Rejects with an `already-running` UsageError if
+ * another process holds the lock.
  */
 export async function lockNightly({
   folder,
   manifest,
-}: Pick<StoredNightly, 'folder' | 'manifest'>): Promise<() => void> {
+}: Pick<StoredNightly, 'folder' | 'manifest'>): Promise<Disposable> {
   // The lock is a socket. It lives outside the nightly run's folder, because people copy and upload
   // that folder, and sockets cannot be copied.
   const directory = join(tmpdir(), `raft-chaos-nightly-${manifest.id}`);
@@ -59,7 +59,7 @@ export async function lockNightly({
 
   const lock = await new Promise<Outcome<DirectoryLock>>((resolve) => lockDirectory(directory, resolve));
   if (lock.ok) {
-    return () => rmSync(directory, { recursive: true, force: true });
+    return { [Symbol.dispose]: () => rmSync(directory, { recursive: true, force: true }) };
   }
   if (lock.error.code !== 'directory-in-use') {
     throw lock.error;

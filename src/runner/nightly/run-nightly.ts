@@ -87,33 +87,29 @@ export async function runNightly(
   checkLedger(nightlyDir);
   const { folder } = unfinished ?? createNightly(nightlyDir, planned);
 
-  const unlock = await lockNightly({ folder, manifest: planned });
-  try {
-    // Another process may have added results before this one got the lock.
-    const nightly = openNightly(readNightly(folder));
-    const { manifest, tally, file } = nightly;
-    if (unfinished !== null) {
-      loggerOf(context)(`resuming a nightly run after ${plural(file.digest.count, 'run')}`);
-    } else if (resume) {
-      loggerOf(context)('no nightly run to resume, starting a new one');
-    }
-
-    const log = new RecordLog({ tally, file, requested: null }, context, (ending) =>
-      finalizeNightly({ folder, manifest, tally, recordBytes: file.bytes }, ending, values),
-    );
-    await execute(nightly, { parallel: poolSize }, log, context);
-    const wasInterrupted = context.interrupt.requested;
-    const result = log.report({ wasInterrupted });
-    if (!wasInterrupted) {
-      writeManifest(folder, { ...manifest, isFinished: true, digest: file.digest });
-    }
-    if (!isShard) {
-      catchUp(values, basename(folder));
-    }
-    return result;
-  } finally {
-    unlock();
+  using _lock = await lockNightly({ folder, manifest: planned });
+  // Another process may have added results before this one got the lock.
+  const nightly = openNightly(readNightly(folder));
+  const { manifest, tally, file } = nightly;
+  if (unfinished !== null) {
+    loggerOf(context)(`resuming a nightly run after ${plural(file.digest.count, 'run')}`);
+  } else if (resume) {
+    loggerOf(context)('no nightly run to resume, starting a new one');
   }
+
+  const log = new RecordLog({ tally, file, requested: null }, context, (ending) =>
+    finalizeNightly({ folder, manifest, tally, recordBytes: file.bytes }, ending, values),
+  );
+  await execute(nightly, { parallel: poolSize }, log, context);
+  const wasInterrupted = context.interrupt.requested;
+  const result = log.report({ wasInterrupted });
+  if (!wasInterrupted) {
+    writeManifest(folder, { ...manifest, isFinished: true, digest: file.digest });
+  }
+  if (!isShard) {
+    catchUp(values, basename(folder));
+  }
+  return result;
 }
 
 function poolSizeFor(tests: readonly TestCase[], parallel: number | undefined): number | null {
@@ -223,7 +219,7 @@ export async function executeNightly(
   context.interrupt.onRequest(() => interrupt.request());
   context.interrupt.onForce(() => interrupt.force());
   const settings = { folder, runsDirectory: join(folder, resultFiles.runs), isNightly: true, interrupt };
-  const simulations = new SimulatedRuns(settings);
+  await using simulations = new SimulatedRuns(settings);
   const containers = containerRuns(parallel, settings);
   const hasSimulations = tests.some(({ backend }) => backend === 'sim');
 
@@ -262,6 +258,5 @@ export async function executeNightly(
     }
   } finally {
     timer.cancel();
-    await simulations.close();
   }
 }

@@ -3,7 +3,6 @@
 
 import { join } from 'node:path';
 import { formatCount, plural } from '../../base/format.ts';
-import { addToSet } from '../../base/multimap.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import { tryParseJson } from '../../base/value-checks.ts';
 import { readLines } from '../../controller/store/stored-logs.ts';
@@ -59,7 +58,7 @@ function* distinctRecords(source: RecordSource): Generator<RunRecord> {
         const problem = `has run ${record.index} of the test "${record.test}" twice`;
         throw damagedError(recordsFormat, join(source.folder, resultFiles.records), problem);
       }
-      addToSet(indexes, record.test, record.index);
+      indexes.getOrInsertComputed(record.test, () => new Set()).add(record.index);
     }
     yield record;
   }

@@ -448,8 +448,8 @@ function matchesAny(words: readonly string[]): (text: string) => boolean {
   if (words.length === 0) {
     return () => false;
   }
-  // Shorten each word, to keep the pattern small, and escape its punctuation.
-  const alternatives = [...new Set(words)].map((word) => word.slice(0, 200).replaceAll(/\W/g, '\\$&'));
+  // Shorten each word, to keep the pattern small.
+  const alternatives = [...new Set(words)].map((word) => RegExp.escape(word.slice(0, 200)));
   const pattern = new RegExp(`(?<!\\w)(?:${alternatives.join('|')})(?!\\w)`);
   return (text) => pattern.test(text.includes('%') ? decodeUrl(text) : text);
 }

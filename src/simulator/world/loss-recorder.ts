@@ -7,7 +7,6 @@
 // For each lost write, it also records the times of the syncs just before (`otherSyncNs`) and just
 // after it (`nextSyncNs`), if they may have saved a copy of the data, as in a write-ahead log.
 
-import { addToList } from '../../base/multimap.ts';
 import { type LostWrite, maxLostDataBytes } from '../../base/ports/conditions.ts';
 import { type DiskOperation, isSync } from './file-calls.ts';
 import { type FileChange, find, type Inode, type StoredDirectory, StoredFile } from './file-tree.ts';
@@ -130,7 +129,7 @@ export class LossRecorder {
     if (file === undefined) {
       file = { path: normalize(path), namedNs: timeNs, isRenamed: false, isSynced: false, flushedCount: 0, writes: [] };
       this.#filesByInode.set(inode, file);
-      addToList(this.#files, file.path, file);
+      this.#files.getOrInsert(file.path, []).push(file);
     }
 
     const data = latin1.decode(change.bytes.subarray(-maxLostDataBytes));
@@ -237,7 +236,7 @@ export class LossRecorder {
       if (isOk) {
         this.#failedSyncs.delete(path);
       } else {
-        addToList(this.#failedSyncs, path, { startNs, endNs: timeNs });
+        this.#failedSyncs.getOrInsert(path, []).push({ startNs, endNs: timeNs });
       }
       return;
     }
@@ -313,10 +312,8 @@ export class LossRecorder {
 
     for (const write of file.writes.filter((each) => each.isLost || survivor !== file)) {
       const entry = isNameLost && !write.isLost ? this.#lostEntry(file) : undefined;
-      addToList(this.#lost, path, this.#toLostWrite(write, path, entry));
-      if (!this.#readBack.has(path)) {
-        this.#readBack.set(path, false);
-      }
+      this.#lost.getOrInsert(path, []).push(this.#toLostWrite(write, path, entry));
+      this.#readBack.getOrInsert(path, false);
     }
   }
 
@@ -356,7 +353,7 @@ export class LossRecorder {
       file.path = to + file.path.slice(from.length);
       file.namedNs = this.#nowNs();
       file.isRenamed = true;
-      addToList(this.#files, file.path, file);
+      this.#files.getOrInsert(file.path, []).push(file);
     }
   }
 

@@ -1,5 +1,6 @@
 // @module-tag integration
 
+import { mkdtempDisposableSync } from 'node:fs';
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -135,18 +136,15 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
         filters: { label: [`${labelNames.run}=${runId}`, `${labelNames.node}=n3`, `${labelNames.role}=node`] },
       });
       await docker.getContainer(n3?.Id ?? '').kill();
-      const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-test-'));
-      try {
-        await cluster.collect(directory);
-        await cluster.collectData(directory);
-        for (const node of nodes) {
-          expect(await readFile(join(directory, node, 'stdout.log'), 'utf8')).toContain('is ready');
-          const trace = await readFile(join(directory, node, 'trace.jsonl'), 'utf8');
-          expect(JSON.parse(trace.slice(0, trace.indexOf('\n')))).toMatchObject({ event: 'start', node });
-          expect(await readdir(join(directory, node, 'data'))).not.toHaveLength(0);
-        }
-      } finally {
-        await rm(directory, { recursive: true });
+      using temporary = mkdtempDisposableSync(join(tmpdir(), 'raft-chaos-test-'));
+      const directory = temporary.path;
+      await cluster.collect(directory);
+      await cluster.collectData(directory);
+      for (const node of nodes) {
+        expect(await readFile(join(directory, node, 'stdout.log'), 'utf8')).toContain('is ready');
+        const trace = await readFile(join(directory, node, 'trace.jsonl'), 'utf8');
+        expect(JSON.parse(trace.slice(0, trace.indexOf('\n')))).toMatchObject({ event: 'start', node });
+        expect(await readdir(join(directory, node, 'data'))).not.toHaveLength(0);
       }
     });
 

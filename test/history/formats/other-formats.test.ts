@@ -1,17 +1,13 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readHistory } from '../../../src/history/read-file.ts';
 
 function read(text: string, renaming: Readonly<Record<string, string>> = {}) {
-  const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-format-'));
-  try {
-    writeFileSync(join(folder, 'history'), text);
-    return readHistory(join(folder, 'history'), 'auto', { renaming: new Map(Object.entries(renaming)) });
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'raft-chaos-format-'));
+  writeFileSync(join(folder.path, 'history'), text);
+  return readHistory(join(folder.path, 'history'), 'auto', { renaming: new Map(Object.entries(renaming)) });
 }
 
 it.each([

@@ -19,7 +19,7 @@ const options = { nodes: 1, nemesis: 'none', timeLimit: 1, rate: 10 };
 function recordsFrom(firstSeed: number, count: number, given: RunOptions = options, runsDirectory?: string) {
   return withDirectory(async (folder) => {
     const interrupt = new Interrupt();
-    const pool = new SimulatedRuns(
+    await using pool = new SimulatedRuns(
       { folder, runsDirectory: runsDirectory ?? folder, isNightly: true, interrupt },
       worker,
     );
@@ -30,9 +30,7 @@ function recordsFrom(firstSeed: number, count: number, given: RunOptions = optio
       seed: firstSeed + index,
       options: given,
     }));
-    const records = await collect(runMany(pool, { next: () => runs.shift() ?? null, interrupt })).finally(() =>
-      pool.close(),
-    );
+    const records = await collect(runMany(pool, { next: () => runs.shift() ?? null, interrupt }));
     return records.sort((a, b) => a.seed - b.seed);
   });
 }

@@ -140,9 +140,10 @@ describe('the folder of a nightly run', () => {
   });
 
   it('can only be used by one process at a time', async () => {
-    const unlock = await lockNightly({ folder, manifest });
-    await expect(lockNightly({ folder, manifest })).rejects.toMatchObject({ code: 'already-running' });
-    unlock();
-    (await lockNightly({ folder, manifest }))();
+    {
+      using _first = await lockNightly({ folder, manifest });
+      await expect(lockNightly({ folder, manifest })).rejects.toMatchObject({ code: 'already-running' });
+    }
+    using _second = await lockNightly({ folder, manifest });
   });
 });

@@ -18,7 +18,6 @@
 // one edge.
 
 import { IntList } from '../../../base/int-list.ts';
-import { addToList } from '../../../base/multimap.ts';
 import type { Budget } from '../../budget.ts';
 import { none } from '../versions.ts';
 import { findComponents } from './components.ts';
@@ -406,7 +405,7 @@ function tailsByHead({ heads, tails }: Anchors, isClosable: Uint8Array): Map<num
   const groups = new Map<number, number[]>();
   for (let anchor = 0; anchor < isClosable.length; anchor++) {
     if (isClosable[anchor] === 1) {
-      addToList(groups, heads[anchor]!, tails[anchor]!);
+      groups.getOrInsert(heads[anchor]!, []).push(tails[anchor]!);
     }
   }
   return groups;

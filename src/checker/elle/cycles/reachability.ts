@@ -91,9 +91,7 @@ function splitIntoBatches(queries: readonly number[], sourceRanks: Int32Array, t
       batches.push(batch);
     }
 
-    if (!batch.sourceBits.has(rank)) {
-      batch.sourceBits.set(rank, 1 << batch.sourceBits.size);
-    }
+    batch.sourceBits.getOrInsert(rank, 1 << batch.sourceBits.size);
     batch.queries.push(query);
     batch.maxRank = Math.max(batch.maxRank, targetRanks[query]!);
   }

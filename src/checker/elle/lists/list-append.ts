@@ -17,7 +17,6 @@
 //   list read from its key. A version's position is its index in that longest list.
 // - A key is *ambiguous* if several transactions may have appended the same element to it.
 
-import { addToList, addToSet } from '../../../base/multimap.ts';
 import { sumOf } from '../../../base/numbers.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { type Analysis, describeAmbiguities, type ReportAnomaly, type SkippedWrite, writerOf } from '../analysis.ts';
@@ -101,7 +100,7 @@ class ListAnalysis implements Analysis {
         if (!unread.get(key)?.has(transaction) || isAmbiguous(this.transactions.versions, key)) {
           continue;
         }
-        addToList(writersOf, key, transaction);
+        writersOf.getOrInsert(key, []).push(transaction);
       }
     }
 
@@ -251,7 +250,7 @@ function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
         graph.add(reader, next, edgeKinds.rw);
       }
     } else if (unread.has(key)) {
-      addToSet(lastReaders, key, reader);
+      lastReaders.getOrInsertComputed(key, () => new Set()).add(reader);
     }
   }
 

@@ -7,7 +7,6 @@
 // Everything is identified by a number. A `read` refers to a chain and a length. A key has several
 // chains only if its reads contradict each other.
 
-import { addToSet } from '../../../base/multimap.ts';
 import { writerOf } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
 import { formatElements, none, type Versions } from '../versions.ts';
@@ -125,7 +124,7 @@ function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<nu
       continue;
     }
     const key = versions.keys.at(version);
-    addToSet(unread, key, writer);
+    unread.getOrInsertComputed(key, () => new Set()).add(writer);
   }
   return unread;
 }

@@ -49,9 +49,7 @@ export function reportRegisterSessions(
       if (isAmbiguous(key)) {
         continue;
       }
-      if (!firstAccesses.has(key)) {
-        firstAccesses.set(key, mop);
-      }
+      firstAccesses.getOrInsert(key, mop);
       if (writes[mop] === 1) {
         lastWrites.set(key, mop);
       }

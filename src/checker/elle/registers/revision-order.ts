@@ -6,7 +6,6 @@
 // version that a mop read or wrote, and `owners[mop]` is its transaction. Messages for users say
 // "version" for a revision.
 
-import { addToList } from '../../../base/multimap.ts';
 import { compareRevisions, type Revision } from '../../revision.ts';
 import type { Anomaly } from '../../verdict.ts';
 import { operationIndices, txnName } from '../analysis.ts';
@@ -44,18 +43,13 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
   const byVersion = new Map<number, RevisionReport>();
   for (const second of collectReports(transactions)) {
     const version = operands[second.mop]!;
-    const first = byVersion.get(version);
-    if (first === undefined) {
-      byVersion.set(version, second);
-    } else if (compareRevisions(first.revision, second.revision) !== 0) {
+    const first = byVersion.getOrInsert(version, second);
+    if (compareRevisions(first.revision, second.revision) !== 0) {
       mismatches.push({ first, second });
     }
   }
 
-  const byKey = new Map<number, RevisionReport[]>();
-  for (const [version, report] of byVersion) {
-    addToList(byKey, versions.keys.at(version), report);
-  }
+  const byKey = Map.groupBy(byVersion.values(), ({ mop }) => versions.keys.at(operands[mop]!));
 
   // Different values of a key must have different revisions, which then give their order.
   const edges = new Map<number, VersionEdge[]>();
@@ -68,7 +62,7 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
         mismatches.push({ first, second });
         continue;
       }
-      addToList(edges, key, {
+      edges.getOrInsert(key, []).push({
         from: operands[first.mop]!,
         to: operands[second.mop]!,
         revisions: [first.revision.text, second.revision.text],

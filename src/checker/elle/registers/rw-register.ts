@@ -7,7 +7,6 @@
 // `none` stands for a key's initial value. In place of a transaction or a mop, `none` means that
 // there is no such thing.
 
-import { addToList, addToSet } from '../../../base/multimap.ts';
 import { sumOf } from '../../../base/numbers.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { initialAt } from '../../linearizability/model.ts';
@@ -241,7 +240,7 @@ class RegisterAnalysis implements Analysis {
       // Collect only reads that can be the source of an rw edge: reads of the initial state, and
       // reads of keys with a known version order.
       if (version === none || this.#revisionOrder.has(key)) {
-        addToSet(readers, stateOf(this.transactions, key, version), reader);
+        readers.getOrInsertComputed(stateOf(this.transactions, key, version), () => new Set()).add(reader);
       }
     }
     return readers;
@@ -349,7 +348,7 @@ class RegisterAnalysis implements Analysis {
     const successors = new Map<number, number[]>();
     const withPredecessor = new Set<number>();
     for (const { from, to } of edges) {
-      addToList(successors, from, to);
+      successors.getOrInsert(from, []).push(to);
       if (this.#installerOf(from) !== none) {
         withPredecessor.add(to);
       }

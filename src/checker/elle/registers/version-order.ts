@@ -2,7 +2,6 @@
 // partial order distinguishes a lost write from an overwritten one. For example, if a transaction
 // read x = 1 and wrote x = 2, then 2 follows 1, and a final read of 1 shows that 2 is lost.
 
-import { addToList } from '../../../base/multimap.ts';
 import { findComponents } from '../cycles/components.ts';
 import { buildGraph, type Edge, edgeKinds, packEdge, shortestPath } from '../cycles/graph.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
@@ -53,9 +52,7 @@ function updateEdges({ outcomes: results, starts, writes, keys, operands }: Tran
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       const key = keys[mop]!;
       const version = operands[mop]!;
-      if (!firstRead.has(key)) {
-        firstRead.set(key, writes[mop] === 1 ? none : version);
-      }
+      firstRead.getOrInsert(key, writes[mop] === 1 ? none : version);
       if (writes[mop] === 1) {
         lastWritten.set(key, version);
       }
@@ -64,7 +61,7 @@ function updateEdges({ outcomes: results, starts, writes, keys, operands }: Tran
     for (const [key, to] of lastWritten) {
       const from = firstRead.get(key)!;
       if (from !== none) {
-        addToList(edges, key, { from, to });
+        edges.getOrInsert(key, []).push({ from, to });
       }
     }
   }
@@ -82,7 +79,7 @@ export function followsAll<Version>(
 ): (version: Version) => boolean {
   const next = new Map<Version, Version[]>();
   for (const { from, to } of edges) {
-    addToList(next, from, to);
+    next.getOrInsert(from, []).push(to);
   }
 
   const descendants = [...versions]

@@ -1,6 +1,5 @@
-import { addToList } from '../../../base/multimap.ts';
 import { stringify } from '../../../base/stringify.ts';
-import type { Operation, Pair } from '../../../history/operation.ts';
+import type { Pair } from '../../../history/operation.ts';
 import { booleanResult } from '../../boolean-results.ts';
 import { parseRevision } from '../../revision.ts';
 import { InvalidOpError, type Semantics, type SequentialModel } from '../model.ts';
@@ -95,15 +94,10 @@ function returnedNumber(pair: Pair): string | undefined {
 
 /** Returns the acquires that overlap another acquire of the same key. */
 function findContendedAcquires(pairs: readonly Pair[]): Set<Pair> {
-  const acquires = new Map<Operation['key'], Pair[]>();
-  for (const pair of pairs) {
-    if (pair.invocation.f === 'acquire') {
-      addToList(acquires, pair.invocation.key, pair);
-    }
-  }
+  const acquires = pairs.filter(({ invocation }) => invocation.f === 'acquire');
 
   const contended = new Set<Pair>();
-  for (const keyAcquires of acquires.values()) {
+  for (const keyAcquires of Map.groupBy(acquires, ({ invocation }) => invocation.key).values()) {
     let lastEnd = -1;
     for (const [index, pair] of keyAcquires.entries()) {
       const { invocation, completion } = pair;

@@ -5,7 +5,6 @@
 // The *container* is the queue. A removal is a `remove` if it returned a value, `empty` if it found
 // none, and `take` if its result is unknown. A call's number, or ID, is its index in `calls`.
 
-import { addToList } from '../../../base/multimap.ts';
 import type { Call, CallRef, ContainerAction, ContainerProblem, Decision } from '../model.ts';
 import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { matchByQueueOrder, matchByTime } from './pairing.ts';
@@ -146,7 +145,7 @@ function intervalsWithDuplicates(
     const { action } = calls[call]!;
     if (action.f === 'insert' || action.f === 'remove') {
       const byValue = action.f === 'insert' ? inserts : removals;
-      addToList(byValue, action.value, call);
+      byValue.getOrInsert(action.value, []).push(call);
     }
   }
 

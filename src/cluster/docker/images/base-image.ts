@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { mkdtemp, realpath, rm } from 'node:fs/promises';
+import { mkdtempDisposable, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve as resolvePath } from 'node:path';
 import type Docker from 'dockerode';
@@ -134,32 +134,28 @@ function pull(docker: Docker, reference: string, platform?: string): Promise<str
 
 /** Builds a minimal Debian image with this machine's Node.js binary. Takes about 20 seconds. */
 async function buildBaseImage(docker: Docker, reference: string): Promise<void> {
-  const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-base-'));
-  const archive = join(directory, 'base.tar');
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'raft-chaos-base-'));
+  const archive = join(directory.path, 'base.tar');
   const { sharedObjects } = process.report.getReport() as { readonly sharedObjects: readonly string[] };
-  try {
-    await run('mmdebstrap', [
-      '--quiet',
-      '--variant=minbase',
-      `--include=${packages.join(',')}`,
-      ...nodeHooks(await realpath(process.execPath), sharedObjects).map((hook) => `--customize-hook=${hook}`),
-      // Check that the Node.js binary can load its libraries, so that a problem fails the build
-      // rather than every node later on.
-      '--customize-hook=chroot "$1" node --version >/dev/null',
-      suite,
-      archive,
-    ]);
+  await run('mmdebstrap', [
+    '--quiet',
+    '--variant=minbase',
+    `--include=${packages.join(',')}`,
+    ...nodeHooks(await realpath(process.execPath), sharedObjects).map((hook) => `--customize-hook=${hook}`),
+    // Check that the Node.js binary can load its libraries, so that a problem fails the build
+    // rather than every node later on.
+    '--customize-hook=chroot "$1" node --version >/dev/null',
+    suite,
+    archive,
+  ]);
 
-    const [repository, tag] = reference.split(':') as [string, string];
-    const progress = await docker.importImage(createReadStream(archive) as unknown as string, {
-      repo: repository,
-      tag,
-      changes: 'LABEL raft-chaos.image=base',
-    });
-    await followProgress(docker, progress);
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  const [repository, tag] = reference.split(':') as [string, string];
+  const progress = await docker.importImage(createReadStream(archive) as unknown as string, {
+    repo: repository,
+    tag,
+    changes: 'LABEL raft-chaos.image=base',
+  });
+  await followProgress(docker, progress);
 }
 
 /**

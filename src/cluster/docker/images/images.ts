@@ -6,13 +6,13 @@
 // `BaseImage` is used for all images. A *context* is the set of files that a build is given,
 // including its Dockerfile.
 
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
-import { builtFolder } from '../../../base/real/package-folder.ts';
+import { builtFolder, packageFolder } from '../../../base/real/package-folder.ts';
 import type { ClusterInfo } from '../../../system/cluster-info.ts';
 import type { SystemDefinition } from '../../../system/definition.ts';
 import { dependenciesOf, programOf } from '../../../system/dependencies.ts';
@@ -109,7 +109,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   };
 }
 
-export const nodeImageFolder = join(dirname(builtFolder), 'node-image');
+export const nodeImageFolder = join(packageFolder, 'node-image');
 
 const helperFiles = ['machine-code', 'system-calls.txt', 'lib', 'disk-faults.pl', 'slow-links.pl', 'trace-signals.pl'];
 
@@ -211,18 +211,14 @@ class ImageBuilder {
 
   /** Builds an image from conda or Go packages, which are first installed in a local folder. */
   async #installedImage(name: string, installer: Installer, setup: ImageSetup): Promise<BaseImage> {
-    const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-install-'));
+    await using folder = await mkdtempDisposable(join(tmpdir(), 'raft-chaos-install-'));
     const createFiles = async () => {
       this.#log(installer.activity);
-      await installer.install(folder);
-      return listFiles(join(folder, 'installed'), 'installed');
+      await installer.install(folder.path);
+      return listFiles(join(folder.path, 'installed'), 'installed');
     };
-    try {
-      const context = await setupContext([...installer.lines, 'RUN mkdir -p /data'], setup);
-      return await this.buildIfMissing(name, context, { createFiles, remedy: setupRemedy });
-    } finally {
-      await rm(folder, { recursive: true, force: true });
-    }
+    const context = await setupContext([...installer.lines, 'RUN mkdir -p /data'], setup);
+    return await this.buildIfMissing(name, context, { createFiles, remedy: setupRemedy });
   }
 
   async #build(reference: string, context: Build['context'], settings: BuildSettings): Promise<BaseImage> {

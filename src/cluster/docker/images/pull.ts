@@ -37,7 +37,7 @@ export async function pullImage(docker: Docker, reference: string, platform?: st
 /** Resolves to null, or to the engine's error message. Rejects if the registry is silent. */
 async function pullAnonymously(docker: Docker, name: ImageName, platform?: string): Promise<string | null> {
   const controller = new AbortController();
-  const timeout = setTimeout(() => controller.abort(), registryTimeoutMs);
+  using timeout = setTimeout(() => controller.abort(), registryTimeoutMs);
   try {
     const progress = await docker.pull(name.string, { platform, abortSignal: controller.signal });
     clearTimeout(timeout);
@@ -48,8 +48,6 @@ async function pullAnonymously(docker: Docker, name: ImageName, platform?: strin
       throw new Error(`no response within ${registryTimeoutMs / 1000} s`);
     }
     return engineMessage(thrown);
-  } finally {
-    clearTimeout(timeout);
   }
 }
 

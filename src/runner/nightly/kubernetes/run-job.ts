@@ -3,7 +3,7 @@
 // results to its log (shard-log.ts). This file creates the Job, and merges what the logs hold.
 
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { join } from 'node:path';
 import { AbortedError, asChaosError, ChaosError, errorCode } from '../../../base/errors.ts';
 import type { WithDefaults } from '../../../base/options.ts';
@@ -61,12 +61,12 @@ export async function collectJob(
   checkLedger(nightlyDir);
 
   // Kubernetes replaces a lost pod, so a shard may report more than once.
-  const downloads = mkdtempSync(join(nightlyDir, '.shards-'));
+  using downloads = mkdtempDisposableSync(join(nightlyDir, '.shards-'));
   const shards = new Map<number, ShardResults>();
   const onPod = ({ shard, log, isRetry, description }: EndedPod): void => {
     const label = `shard ${shard.number}/${shard.count}`;
     try {
-      const attempt = decodeShard(log, shard, join(downloads, String(shard.number)));
+      const attempt = decodeShard(log, shard, join(downloads.path, String(shard.number)));
       const merged = mergeAttempts(shards.get(shard.number) ?? attempt, attempt);
       shards.set(shard.number, isRetry ? withWarning(merged, `${label} lost a pod, and was restarted`) : merged);
       const outcome = attempt.manifest.isFinished ? 'has reported' : 'was stopped, and has reported its failures';
@@ -76,29 +76,25 @@ export async function collectJob(
     }
   };
 
-  try {
-    const problem = await followJob(kubectl, name, { interrupt: context.interrupt, pendingTimeoutMs, onPod, warn });
-    const job = `the Job ${name} in ${values.kubernetes}`;
-    if (problem !== null) {
-      const message = `${job} made no progress for ${pendingTimeoutMs / 1000} s: ${problem}`;
-      const remedy = 'A pod needs access to --runner-image, a core and 1 GiB. To wait longer, raise --pending-timeout.';
-      if (shards.size === 0) {
-        throw new ChaosError('job-stuck', message, { remedy });
-      }
-      warn(message);
-    }
+  const problem = await followJob(kubectl, name, { interrupt: context.interrupt, pendingTimeoutMs, onPod, warn });
+  const job = `the Job ${name} in ${values.kubernetes}`;
+  if (problem !== null) {
+    const message = `${job} made no progress for ${pendingTimeoutMs / 1000} s: ${problem}`;
+    const remedy = 'A pod needs access to --runner-image, a core and 1 GiB. To wait longer, raise --pending-timeout.';
     if (shards.size === 0) {
-      const remedy = context.interrupt.requested ? undefined : 'Check that the runner image has your current project.';
-      throw new AbortedError('no-shards', `no shard of ${job} has reported`, { remedy });
+      throw new ChaosError('job-stuck', message, { remedy });
     }
-
-    if ([...shards.values()].some(({ manifest }) => isDifferentBuild(manifest.versions))) {
-      warn('the runner image has another build of raft-chaos, so its runs may not replay here');
-    }
-    return mergeShards([...shards.values()], values);
-  } finally {
-    rmSync(downloads, { recursive: true, force: true });
+    warn(message);
   }
+  if (shards.size === 0) {
+    const remedy = context.interrupt.requested ? undefined : 'Check that the runner image has your current project.';
+    throw new AbortedError('no-shards', `no shard of ${job} has reported`, { remedy });
+  }
+
+  if ([...shards.values()].some(({ manifest }) => isDifferentBuild(manifest.versions))) {
+    warn('the runner image has another build of raft-chaos, so its runs may not replay here');
+  }
+  return mergeShards([...shards.values()], values);
 }
 
 function withWarning(shard: ShardResults, warning: string): ShardResults {

@@ -81,10 +81,7 @@ class Builtins {
   }
 
   get(name: string): unknown {
-    if (!this.#modules.has(name)) {
-      this.#modules.set(name, this.#factories[name]?.() ?? loadOtherBuiltin(name));
-    }
-    return this.#modules.get(name);
+    return this.#modules.getOrInsertComputed(name, () => this.#factories[name]?.() ?? loadOtherBuiltin(name));
   }
 
   #createFactories(): Factories {

@@ -226,7 +226,7 @@ export class SimFileHandle extends EventEmitter {
     this.emit('close');
   }
 
-  async [(Symbol.asyncDispose ?? Symbol.for('nodejs.asyncDispose')) as typeof Symbol.asyncDispose](): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
 }

@@ -181,10 +181,7 @@ class AddOnWrapper {
   #callWithCallback(real: NativeFunction, args: readonly unknown[], callback: NativeFunction): unknown {
     let stage: 'calling' | 'waiting' | 'over' = 'calling';
     let isSynchronous = false;
-    let resolveOutcome: (values: readonly unknown[]) => void;
-    const outcome = new Promise<readonly unknown[]>((resolve) => {
-      resolveOutcome = resolve;
-    });
+    const { promise: outcome, resolve: resolveOutcome } = Promise.withResolvers<readonly unknown[]>();
 
     const result = real(...args, (...values: readonly unknown[]): unknown => {
       switch (stage) {

@@ -1,10 +1,11 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, constants, existsSync, openSync, readdirSync, realpathSync, writeSync } from 'node:fs';
+import { constants, existsSync, readdirSync, realpathSync, writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
 import { ChaosError } from '../../../../base/errors.ts';
+import { openFile } from '../../../../base/real/open-file.ts';
 import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
 /**
@@ -117,12 +118,8 @@ export class InstalledHost implements PostgresHost {
   }
 
   overwrite(path: string, text: string): void {
-    const file = openSync(path, constants.O_WRONLY | constants.O_NOFOLLOW);
-    try {
-      writeSync(file, text, 0);
-    } finally {
-      closeSync(file);
-    }
+    using file = openFile(path, constants.O_WRONLY | constants.O_NOFOLLOW);
+    writeSync(file.fd, text, 0);
   }
 
   /**
