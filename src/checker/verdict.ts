@@ -440,7 +440,7 @@ export class AnomalyCollector {
     const count = this.count(kind) + 1;
     this.#counts.set(kind, count);
     if (mark !== undefined && mark >= 0) {
-      this.#marks.getOrInsert(kind, []).push(mark);
+      this.#addMark(kind, mark);
     }
     if (describe !== undefined && count <= maxListedPerKind) {
       this.anomalies.push({ kind, ...describe() });
@@ -463,9 +463,16 @@ export class AnomalyCollector {
     }
     for (const [kind, indices] of Object.entries(marks ?? {})) {
       for (const mark of indices) {
-        this.#marks.getOrInsert(kind, []).push(mark);
+        this.#addMark(kind, mark);
       }
     }
+  }
+
+  /** Pages import this file's types, so it is also checked for browsers without `getOrInsert`. */
+  #addMark(kind: string, mark: number): void {
+    const marks = this.#marks.get(kind) ?? [];
+    marks.push(mark);
+    this.#marks.set(kind, marks);
   }
 
   marks(kind: string): readonly number[] {
