@@ -30,6 +30,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'simulator/world/clock.ts': 'lets promise continuations run',
   'raft/checksum.ts': 'computes checksums with node:zlib, which has no other effect',
   'raft/codec/plain-data.ts': 'encodes the `Buffer` and `Date` values that it is given',
+  'raft/captured-result.ts': 'copies and compares the values that it is given',
   'base/secrets/secrets.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/diagnostics.ts': 'publishes on a diagnostics channel, which calls its subscribers at once',
   'raft/local-application.ts': 'lifts the listener limit of a signal with node:events, which has no other effect',
