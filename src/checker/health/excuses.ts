@@ -68,10 +68,10 @@ export function excuseOf(fault: KnownFault, nodes?: readonly string[]): 'nothing
 
 /**
  * The nodes that a healed fault may yet remove from the cluster. A request that has timed out can
- * take effect at any later time.
+ * take effect at any later time. A transfer hits no node, and an upgrade has other effects too.
  */
 export function unconfirmedNodes(fault: FaultDeclaration, tookEffect: boolean): readonly string[] {
-  return tookEffect ? [] : nodesWith(fault, 'reconfigured');
+  return !tookEffect && hasOnly(fault, ({ kind }) => kind === 'reconfigured') ? (fault.hit ?? []) : [];
 }
 
 /** A fault without a recorded end lasts forever. */

@@ -71,7 +71,8 @@ export class FaultMonitor {
     } else if (event?.phase === 'injected') {
       const evidence = evidenceOf(operation);
       this.#noteDamage(evidence);
-      if (evidence.effective) {
+      // A single request counts as effective even if it has timed out.
+      if (evidence.effective && !evidence.observed?.error) {
         this.#effective.add(event.fault);
       }
     } else if (event?.phase === 'healed') {
