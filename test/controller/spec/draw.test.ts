@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
-import { nodeNemesisKinds, parseNemesis } from '../../../src/nemesis/spec.ts';
+import { parseNemesis } from '../../../src/nemesis/spec.ts';
 import { raftSettings } from '../../../src/node/options.ts';
 import { plantedBugs } from '../../../src/node/program/bugs.ts';
 import { raft } from '../../../src/node/raft.ts';
+import { raftFaults } from '../../../src/node/scenarios.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
 import { supportedWorkloads } from '../../../src/workload/workloads.ts';
 import { dependentPairs } from '../../support/independence.ts';
@@ -25,8 +26,7 @@ it('covers every size, workload and kind of fault, and every pair of faults', { 
     new Set(supportedWorkloads(raft).map(({ name }) => name)),
   );
   const mixes = mixed.map(({ nemeses }) => nemeses.map(({ name }) => name));
-  // Simulations cannot upgrade nodes.
-  const kinds = nodeNemesisKinds.filter(({ name }) => name !== 'upgrade');
+  const kinds = raftFaults({}).map(parseNemesis);
   for (const { name: one } of kinds) {
     for (const { name: other } of kinds) {
       expect(
