@@ -83,7 +83,8 @@ it.each([undefined, 5000])(
   'a read and a new session wait once for a backlog of 5 s (its limit: %s bytes)',
   (maxUnappliedBytes) =>
     simulate(3, async ({ world, start, lead, wait }) => {
-      const [n1] = await Promise.all(['n1', 'n2'].map((name) => start(name, { stateMachine: idleMachine })));
+      const config = { stateMachine: idleMachine, assumeNew: ['n3'] };
+      const [n1] = await Promise.all(['n1', 'n2'].map((name) => start(name, config)));
       await lead(n1!);
       const ports = {
         ...world.host('n3').start(),

@@ -98,9 +98,13 @@ describe('names', () => {
     ['assign', 'always fails'],
     ['acquire', 'always fails'],
     ['cas', 'always refuses'],
-    ['dequeue', 'ignores every third'],
   ])('do not excuse an operation %s that %s', { tags: 'integration' }, async (f, defect) => {
     expect(await verdictOf(defect, { operations: ['issue', f] })).toMatchObject({ valid: false });
+  });
+
+  it('do not pass a dequeue that has timed out from the start', { tags: 'integration' }, async () => {
+    const { valid } = await verdictOf('ignores every third', { operations: ['issue', 'dequeue'] });
+    expect(valid).toBe('unknown');
   });
 
   it('of a workload and its operations never change a verdict', { tags: 'integration' }, async () => {
