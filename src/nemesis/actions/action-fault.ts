@@ -58,7 +58,9 @@ export function createActionFault(target: ActionTarget, cluster: Cluster): Fault
 /** Resolves to the action's error, or to null if it succeeds. */
 async function runAction({ action, node, role }: ActionTarget, cluster: Cluster): Promise<string | null> {
   const failure = await callAction(action, node, cluster);
-  actionLogOf(cluster).calls.getOrInsert(action, []).push({ node, role, hasSucceeded: failure === null });
+  actionLogOf(cluster)
+    .calls.getOrInsert(action, [])
+    .push({ node, role, hasSucceeded: failure === null });
   return failure?.message ?? null;
 }
 
