@@ -42,7 +42,7 @@ export type {
 } from './system/definition.ts';
 export type { AnomalyFocus, DiagramRow } from './system/explanation.ts';
 export type { ImageSetup, ImageSource } from './system/image.ts';
-export type { AppliedState, NodeStatus, SystemMember } from './system/node-status.ts';
+export type { AppliedState, GroupedStatus, GroupStatus, NodeStatus, SystemMember } from './system/node-status.ts';
 export { raftTraces, type TraceObserver } from './system/observer.ts';
 export { type HttpResponse, NotLeader, Refused, ResponseError, type TestedNode } from './system/tested-node.ts';
 export type { SystemTuning } from './system/tuning.ts';

@@ -64,6 +64,7 @@ const faultRecord = v.object({
   hit: v.optional(strings),
   hub: v.optional(v.string()),
   leader: v.nullish(v.string()),
+  group: v.optional(v.string()),
   nodeCount: v.optional(number),
   longestPauseNs: v.exactOptional(number),
   evidence: strings,

@@ -160,6 +160,8 @@ export interface FaultRecord {
   readonly hub?: string | undefined;
   /** The leader when the fault began. Null if there was no leader, and absent if unknown. */
   readonly leader?: string | null | undefined;
+  /** The shard or coordinator that the fault was aimed at, and that `leader` led. */
+  readonly group?: string | undefined;
   /** Number of nodes that served clients. */
   readonly nodeCount?: number | undefined;
   /**

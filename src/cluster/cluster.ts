@@ -30,6 +30,7 @@ import type { WriteDelay } from '../system/machine-hooks.ts';
 import type { FlippedBit } from '../system/observer.ts';
 import type { Route } from '../system/tested-node.ts';
 import type { Breakpoints } from './breakpoints.ts';
+import type { Groups } from './groups.ts';
 import type { Inspector } from './inspector.ts';
 import type { LastOutput } from './last-lines.ts';
 import type { Maintenance } from './maintenance.ts';
@@ -471,7 +472,8 @@ export interface Cluster {
   readonly breakpoints: Breakpoints | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
-  /** Asks the nodes for their status, and finds the leader. */
+  readonly groups: Groups;
+  /** Asks the nodes for their status, and finds the leader, in the group that is in focus. */
   readonly view: ClusterView;
   /** Looks inside the nodes. Null outside simulations. */
   readonly inspector: Inspector | null;

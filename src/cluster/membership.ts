@@ -7,7 +7,7 @@ import type { NodeDescriptor } from '../system/cluster-info.ts';
 import { isRefused, TestedNode } from '../system/tested-node.ts';
 import { awaitResponse } from './await-response.ts';
 import { type Cluster, servingNodes } from './cluster.ts';
-import type { ReportedStatus } from './view.ts';
+import type { ReportedStatus } from './reports.ts';
 
 /** The voters and the learners, by name. Nodes in neither list are not members. */
 export interface MemberNames {

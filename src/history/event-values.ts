@@ -98,6 +98,8 @@ export type ShutdownValue = ValueOf<typeof shutdown>;
 
 export const nodeRole = v.object({
   node: v.string(),
+  /** Absent for the one group of all serving nodes. A machine has a role in each of its groups. */
+  group: v.optional(v.string()),
   /** `silent` means that the node is not responding. */
   role: v.picklist(['leader', 'follower', 'silent']),
   /** Null if the system has no terms. */
@@ -109,6 +111,17 @@ export const nodeRole = v.object({
   commitIndex: v.optional(asReported<number | null>()),
 });
 export type NodeRole = ValueOf<typeof nodeRole>;
+
+/** A shard or a coordinator from now on. A system with one group of all its nodes records none. */
+export const group = v.object({
+  name: v.string(),
+  /** Empty once the group has vanished. */
+  members: v.array(v.string()),
+  /** How many members must be healthy for the group to work. */
+  quorum: v.number(),
+  isCoordinator: v.optional(v.literal(true)),
+});
+export type GroupValue = ValueOf<typeof group>;
 
 /** The result of a hard case: a sequence of faults that aims at one difficult situation of Raft. */
 export const hardCase = v.object({

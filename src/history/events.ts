@@ -23,6 +23,8 @@ export const eventSchemas = {
   'operation-traits': v.array(values.operationTraits),
   /** Spans the end of startup, until every node has served a client. */
   'first-operations': noValue,
+  /** A group has appeared, or has changed. */
+  group: values.group,
   /** A node's reported role changed, or its commit index stalled. */
   'node-role': values.nodeRole,
   /** A node became the leader, discarded entries of its log, or caught up after lagging. */

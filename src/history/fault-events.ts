@@ -78,6 +78,7 @@ export const faultDeclaration = v.object({
     v.object({ name: v.string(), node: v.string(), fault: v.optional(v.string()), point: v.optional(v.string()) }),
   ),
   leader: lenient(v.nullable(v.string())),
+  group: text,
   nodeCount: lenient(v.number()),
   /** What the nemesis needs to inject the same fault again. */
   target: lenient(v.looseObject({})),

@@ -7,6 +7,7 @@ import { present } from '../base/assert.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, type Link, servingNodes, targetNodes } from '../cluster/cluster.ts';
+import { coordinatorsOf } from '../system/dependencies.ts';
 import type { Fault, NemesisContext, NemesisOptions } from './nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from './options.ts';
 
@@ -228,16 +229,21 @@ async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise
 }
 
 /**
- * Whether the nodes outside `hit` can make progress. They must form a majority. Every dependency,
- * such as a database, must also be outside `hit`, and their links to it must not be in `cut`.
+ * Whether the nodes outside `hit` can make progress. Every group must keep its quorum. Any other
+ * dependency, such as a database, must be outside `hit`, and their links to it not in `cut`. They
+ * must also reach a quorum of each coordinator.
  */
 export function leavesQuorum(cluster: Cluster, hit: readonly string[], cut: readonly Link[] = []): boolean {
   const serving = servingNodes(cluster);
   const unaffected = serving.filter((node) => !hit.includes(node));
-  const isDependency = (node: string): boolean => !serving.includes(node);
-  const isDependencyCut = cut.some(
-    ({ from, to }) =>
-      (isDependency(from) && unaffected.includes(to)) || (isDependency(to) && unaffected.includes(from)),
+  const coordinating = [...coordinatorsOf(cluster.system).values()].flat();
+  const isCutOff = (machine: string) =>
+    cut.some(
+      ({ from, to }) => (from === machine && unaffected.includes(to)) || (to === machine && unaffected.includes(from)),
+    );
+  const lost = cluster.nodes.filter((node) => hit.includes(node) || (!serving.includes(node) && isCutOff(node)));
+  return (
+    lost.every((node) => serving.includes(node) || coordinating.includes(node)) &&
+    cluster.groups.keepQuorumsWithout(lost)
   );
-  return unaffected.length > serving.length / 2 && !hit.some(isDependency) && !isDependencyCut;
 }

@@ -117,6 +117,7 @@ const dependency = objectOf<HookedDependency>({
   survives: v.optional(stringArray),
   port: v.optional(port),
   instances: v.optional(positiveInteger),
+  status: v.optional(aFunction),
   intervalMs: v.optional(integerUpTo(60_000, '1 to 60000 milliseconds (runs are short, so shorten the real schedule)')),
   optional: v.optional(v.boolean('true or false')),
   prepare: v.optional(aFunction),

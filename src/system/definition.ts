@@ -10,7 +10,7 @@
 import type { Actions } from './actions.ts';
 import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
 import type { ImageSource } from './image.ts';
-import type { NodeStatus } from './node-status.ts';
+import type { GroupedStatus, NodeStatus } from './node-status.ts';
 import type { SystemObserver } from './observer.ts';
 import type { SimulatedMachine } from './simulated-machine.ts';
 import type { TestedNode } from './tested-node.ts';
@@ -163,9 +163,9 @@ export interface SystemDefinition<Options extends string = string> {
   /**
    * Returns a node's status, or rejects if the node does not respond. If this function is provided,
    * a run starts once there is a leader, faults can target leaders, and the report shows which
-   * nodes were leader.
+   * nodes were leader. A sharded system returns the node's state in each of its `groups`.
    */
-  readonly status?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<NodeStatus>;
+  readonly status?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<NodeStatus | GroupedStatus>;
   /** Returns the system's version for the report. Called once, on a single node. */
   readonly version?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<string>;
   /**
@@ -288,6 +288,11 @@ export interface Dependency
    * `NAME-1`, `NAME-2` and so on.
    */
   readonly instances?: number;
+  /**
+   * Returns an instance's status. It makes the dependency a *coordinator*, such as etcd: its
+   * instances form a group, and the nodes owe service while a majority of them is healthy.
+   */
+  readonly status?: (node: TestedNode, cluster: ClusterInfo) => Promise<NodeStatus>;
   /**
    * Makes a worker a cron job: it runs to completion, and starts again this many milliseconds after
    * its last start, or at once if it took longer. At most 60,000, because runs are short. A job

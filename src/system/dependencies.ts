@@ -62,21 +62,32 @@ export function skippedPreparations(system: SystemDefinition, backend: 'docker' 
 const workerFaults = ['kill', 'pause', 'power', 'restart', 'clock', 'disk'];
 
 function instancesOf([name, dependency]: [string, Dependency]): readonly (readonly [string, Dependency])[] {
+  if (dependency.status !== undefined) {
+    return instanceNames(name, dependency).map((instance) => [instance, dependency]);
+  }
   if (!isWorker(dependency)) {
     return [[name, dependency]];
   }
-  const { instances = 1, survives = workerFaults, port, ready } = dependency;
+  const { survives = workerFaults, port, ready } = dependency;
   // A worker without a port is ready at once, unless it defines `ready.node`.
   const readiness = port === undefined ? { ready: { node: async () => {}, ...ready } } : {};
   const instance = { ...dependency, ...readiness, survives, instances: 1 };
-  if (instances === 1) {
-    return [[name, instance]];
-  }
-  return Array.from({ length: instances }, (_, index) => [`${name}-${index + 1}`, instance]);
+  return instanceNames(name, dependency).map((each) => [each, instance]);
 }
 
-export function isWorker({ program, port, instances }: Dependency): boolean {
-  return instances !== undefined || (program !== undefined && port === undefined);
+function instanceNames(name: string, { instances = 1 }: Dependency): string[] {
+  return instances === 1 ? [name] : Array.from({ length: instances }, (_, index) => `${name}-${index + 1}`);
+}
+
+export function isWorker({ program, port, instances, status }: Dependency): boolean {
+  return status === undefined && (instances !== undefined || (program !== undefined && port === undefined));
+}
+
+/** Returns the machines of each dependency that has a `status`, by the dependency's name. */
+export function coordinatorsOf({ dependencies = {} }: Pick<SystemDefinition, 'dependencies'>): Map<string, string[]> {
+  const all = isTexts(dependencies) ? [] : Object.entries(dependencies);
+  const coordinators = all.filter(([, { status }]) => status !== undefined);
+  return new Map(coordinators.map(([name, dependency]) => [name, instanceNames(name, dependency)]));
 }
 
 /** The names of a system's workers and cron jobs. */

@@ -58,6 +58,26 @@ export interface NodeStatus {
   readonly membersCommitted?: boolean;
 }
 
+/**
+ * The status of a node in a sharded system. A *group* is a set of machines that holds one part of
+ * the data, and has at most one leader. A plain `NodeStatus` means that all nodes form one group.
+ * Beside `groups`, only `boot`, `nowNs` and `wallMs` are allowed.
+ */
+export interface GroupedStatus extends Partial<NodeStatus> {
+  /** The node's state in each group that it belongs to now, by the group's name. */
+  readonly groups: Readonly<Record<string, GroupStatus>>;
+}
+
+/** A node's state in one group. */
+export interface GroupStatus extends Omit<NodeStatus, 'isLeader' | 'boot' | 'nowNs' | 'wallMs'> {
+  /** Omit it in a group that has no leader, and only needs a quorum. */
+  readonly isLeader?: boolean;
+  /** How many members must be healthy for the group to work. Defaults to a majority. */
+  readonly quorum?: number;
+  /** Whether a key, as clients get it, needs this group. By default, any key may. */
+  readonly holds?: (key: string) => boolean;
+}
+
 /** A node's applied state. Both fields must be read at the same moment, from committed state. */
 export interface AppliedState {
   /** How far the node has come, in a unit that all nodes share: a log index, or a revision. */

@@ -1,8 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
+import { Groups } from '../../src/cluster/groups.ts';
 import { TriggerFeed } from '../../src/cluster/triggers.ts';
-import { ClusterView } from '../../src/cluster/view.ts';
+import type { ClusterView } from '../../src/cluster/view.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 /**
@@ -20,7 +21,7 @@ async function leadersFound(delaysMs: readonly number[]) {
     inspector: null,
     system: { status },
   } as unknown as Cluster;
-  const view = new ClusterView(cluster, cluster.nodes);
+  const view = new Groups(cluster, cluster.nodes).focused;
   for (const _ of delaysMs) {
     found.push(await clock.drive(view.leader('brief')));
     await clock.drive(sleep(clock, 700));
@@ -39,8 +40,8 @@ it("a node's incarnation changes after a silence or a start, and is unknown duri
   };
   const cluster = { clock, backend: 'docker', inspector: null, system: { status }, startCount: () => starts };
   const incarnations: (string | null)[] = [];
-  const stop = new ClusterView(cluster as unknown as Cluster, ['n1']).watch((poll) => {
-    if (poll.status !== null) {
+  const stop = new Groups(cluster as unknown as Cluster, ['n1']).watch((poll) => {
+    if (poll.report !== null) {
       incarnations.push(poll.incarnation);
     }
   });
@@ -52,7 +53,7 @@ it('in rounds, nodes are polled together although their latencies differ', async
   const clock = virtualClock();
   const status = ({ name }: { name: string }) => sleep(clock, name === 'n1' ? 1 : 30).then(() => ({ isLeader: false }));
   const cluster = { clock, backend: 'docker', inspector: null, system: { status }, startCount: () => 1 };
-  const view = new ClusterView(cluster as unknown as Cluster, ['n1', 'n2']);
+  const view = new Groups(cluster as unknown as Cluster, ['n1', 'n2']);
   const timesMs: number[] = [];
   const stop = view.watch(({ sentNs }) => timesMs.push(sentNs / 1e6), 250);
   await clock.drive(sleep(clock, 700).then(stop));
@@ -66,7 +67,7 @@ it.each([
   const clock = virtualClock();
   const system = { status: () => sleep(clock, never) };
   const cluster = { clock, backend: 'docker', inspector: null, system, timeScale: 0.2 } as unknown as Cluster;
-  expect(await clock.drive(new ClusterView(cluster, ['n1']).status('n1', timeout))).toBeNull();
+  expect(await clock.drive(new Groups(cluster, ['n1']).focused.status('n1', timeout))).toBeNull();
   expect(clock.nowNs()).toBe(waitMs * 1e6);
 });
 
@@ -92,7 +93,7 @@ describe('a simulated node that has just responded', () => {
       startCount: () => node.starts,
       observe: async () => ({ state: 'running' }),
     };
-    const view = new ClusterView(cluster as unknown as Cluster, ['n1']);
+    const view = new Groups(cluster as unknown as Cluster, ['n1']).focused;
 
     await clock.drive(view.status('n1'));
     node.trace(hasTrace ? 'role' : 'send');

@@ -1,5 +1,5 @@
 import { type Cluster, servingNodes } from '../../src/cluster/cluster.ts';
-import { ClusterView } from '../../src/cluster/view.ts';
+import { Groups } from '../../src/cluster/groups.ts';
 
 /** Overrides members of a cluster, for example with faults that have no effect. */
 export function withOverrides(cluster: Cluster, overrides: Partial<Cluster>): Cluster {
@@ -8,13 +8,13 @@ export function withOverrides(cluster: Cluster, overrides: Partial<Cluster>): Cl
       if (Object.hasOwn(overrides, name)) {
         return Reflect.get(overrides, name);
       }
-      if (name === 'view') {
-        return view;
+      if (name === 'view' || name === 'groups') {
+        return name === 'view' ? groups.focused : groups;
       }
       const value: unknown = Reflect.get(target, name, target);
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });
-  const view = new ClusterView(overridden, servingNodes(overridden));
+  const groups = new Groups(overridden, servingNodes(overridden));
   return overridden;
 }

@@ -398,6 +398,12 @@ export const dependencyCases: Readonly<Record<keyof HookedDependency, Case>> = {
       expect(output(outcome, name)?.match(/greeting shared/g)).toHaveLength(2);
     }
   },
+  status: async ({ probe }) => {
+    const coordinator = withDb(`instances: 3, status: async ({ name }) => ({ isLeader: name === 'db-2' })`);
+    const values = (await expectVerdict(probe(coordinator), true)).history().map(({ value }) => value);
+    expect(values).toContainEqual({ name: 'db', members: ['db-1', 'db-2', 'db-3'], quorum: 2, isCoordinator: true });
+    expect(values).toContainEqual(expect.objectContaining({ node: 'db-2', group: 'db', role: 'leader' }));
+  },
   intervalMs: async ({ probe }) => {
     const job = withDb(
       `port: undefined, intervalMs: 1000, command: () => ['job'], environment: () => ({ ROLE: 'job' })`,

@@ -44,8 +44,9 @@ import {
   servingNodes,
 } from '../cluster.ts';
 import type { Feature } from '../features.ts';
+import { Groups } from '../groups.ts';
 import { NodeReadiness, readVersion } from '../readiness.ts';
-import { ClusterView } from '../view.ts';
+import type { ClusterView } from '../view.ts';
 import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
 import { AgentLinkFaults } from './link-faults.ts';
 import { AgentMeter } from './machine-meter.ts';
@@ -103,7 +104,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly databases = null;
   /** Measures how overloaded the machine that runs the pods is. */
   readonly machine: AgentMeter;
-  readonly view: ClusterView;
+  readonly groups: Groups;
   readonly readiness = new NodeReadiness(this);
   readonly inspector = null;
   abstract readonly hosts: Cluster['hosts'];
@@ -162,7 +163,11 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
       traffic: async (link) => this.requireStarted().traffic(link),
       echo: async (link, count, messageBytes) => this.requireStarted().echo(link, count, messageBytes),
     };
-    this.view = new ClusterView(this, servingNodes(this));
+    this.groups = new Groups(this, servingNodes(this));
+  }
+
+  get view(): ClusterView {
+    return this.groups.focused;
   }
 
   /** Creates or finds the pods, adds them to `podSet`, and calls `updatePlan`. */

@@ -36,8 +36,9 @@ import {
   servingNodes,
   terminationGraceMs,
 } from '../cluster.ts';
+import { Groups } from '../groups.ts';
 import { NodeReadiness, readVersion } from '../readiness.ts';
-import { ClusterView } from '../view.ts';
+import type { ClusterView } from '../view.ts';
 import { AddressTable } from './addresses.ts';
 import { simulatedBreakpoints } from './breakpoints.ts';
 import { SimClients } from './clients.ts';
@@ -87,7 +88,7 @@ export class SimCluster implements Cluster {
   /** Simulated nodes cannot be left running after the run. */
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
-  readonly view: ClusterView;
+  readonly groups: Groups;
   readonly readiness = new NodeReadiness(this);
   readonly inspector: SimInspector;
   readonly #options: SimOptions;
@@ -161,7 +162,11 @@ export class SimCluster implements Cluster {
       all: () => [...this.#nodes.values()],
       get: (name) => this.#node(name),
     });
-    this.view = new ClusterView(this, servingNodes(this));
+    this.groups = new Groups(this, servingNodes(this));
+  }
+
+  get view(): ClusterView {
+    return this.groups.focused;
   }
 
   /** The nodes, grouped by the real machine that they run on. All simulated nodes share one. */

@@ -13,7 +13,7 @@
 import { formatList, formatMember } from '../../base/format.ts';
 import type { Deadline } from '../../base/ports/clock.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 
 /** By default, a node has this long to apply a configuration that it has committed. */
 const defaultTimeoutMs = 10_000;

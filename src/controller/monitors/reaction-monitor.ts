@@ -2,8 +2,8 @@
 // from the history alone. No verdict depends on these events.
 
 import type { Clock } from '../../base/ports/clock.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { triggerDetectors } from '../../cluster/triggers.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { Trigger } from '../../system/observer.ts';

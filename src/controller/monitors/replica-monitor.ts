@@ -2,7 +2,7 @@ import { stringify } from '../../base/stringify.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { awaitResponse } from '../../cluster/await-response.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { AppliedState } from '../../system/node-status.ts';

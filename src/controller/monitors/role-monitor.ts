@@ -4,7 +4,8 @@
 
 import { rolePollMs } from '../../checker/health/fault-coverage.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { minPollMs, type ReportedStatus } from '../../cluster/view.ts';
+import type { Groups } from '../../cluster/groups.ts';
+import { minPollMs, type ReportedStatus, statusIn, wholeCluster } from '../../cluster/reports.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
@@ -50,12 +51,28 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
   const reactions = new ReactionMonitor(
     cluster.clock,
     record,
-    Math.max(cluster.view.minPauseMs, roundMs ?? 0) + minPollMs,
+    Math.max(cluster.groups.minPauseMs, roundMs ?? 0) + minPollMs,
   );
   const observeRole = roleRecorder(record, { recordsCommits: rules !== null });
   const rulesDueNs = new Map<string, number>();
 
-  return cluster.view.watch(({ node, status, incarnation, sentNs, pauseMs }) => {
+  const recordGroups = groupRecorder(cluster.groups, record);
+  const roleRecorders = new Map<string, ReturnType<typeof roleRecorder>>();
+
+  recordGroups();
+  return cluster.groups.watch(({ node, report, incarnation, sentNs, pauseMs }) => {
+    recordGroups();
+    const names = cluster.groups.groupsOf(node);
+    for (const group of names.filter((name) => name !== wholeCluster)) {
+      const observe = roleRecorders.getOrInsertComputed(group, () =>
+        roleRecorder(record, { recordsCommits: false, group }),
+      );
+      observe(node, statusIn(group, report), pauseMs);
+    }
+    if (!names.includes(wholeCluster)) {
+      return;
+    }
+    const status = statusIn(wholeCluster, report);
     if (status !== null && incarnation !== null) {
       // `StatusRules` measures its grace periods in polls, so feed it at a fixed, slower rate.
       if (sentNs >= (rulesDueNs.get(node) ?? 0)) {
@@ -71,8 +88,28 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
   }, roundMs);
 }
 
+/**
+ * Returns a function that records each shard or coordinator that has changed since its last call.
+ */
+function groupRecorder(groups: Groups, record: RecordOperation): () => void {
+  const recorded = new Map<string, string>();
+  return () => {
+    for (const name of new Set([...recorded.keys(), ...groups.all.map((group) => group.name)])) {
+      const { members, quorum, isCoordinator } = groups.get(name);
+      const value = { name, members, quorum, ...(isCoordinator && { isCoordinator }) };
+      if (name !== wholeCluster && recorded.get(name) !== JSON.stringify(value)) {
+        recorded.set(name, JSON.stringify(value));
+        recordEvent(record, 'group', value, { name });
+      }
+    }
+  };
+}
+
 /** Returns a function that turns polls into `node-role` events, unless they say nothing new. */
-function roleRecorder(record: RecordOperation, { recordsCommits }: { readonly recordsCommits: boolean }) {
+function roleRecorder(
+  record: RecordOperation,
+  { recordsCommits, group }: { readonly recordsCommits: boolean; readonly group?: string },
+) {
   const recorded = new Map<string, NodeRole>();
   // Each node's latest commit index, and the sum of the pauses of the polls that have repeated it.
   const commits = new Map<string, { readonly commitIndex: number | null; readonly unchangedMs: number }>();
@@ -90,9 +127,9 @@ function roleRecorder(record: RecordOperation, { recordsCommits }: { readonly re
     const hasChanged = role !== last?.role || term !== last.term;
     const hasStalled = unchangedMs >= stalledMs && commitIndex !== last?.commitIndex;
     if (hasChanged || (recordsCommits && hasStalled)) {
-      const value = { node, role, term, commitIndex };
+      const value = { node, group, role, term, commitIndex };
       recorded.set(node, value);
-      recordEvent(record, 'node-role', recordsCommits && term !== null ? value : { node, role, term }, { node });
+      recordEvent(record, 'node-role', recordsCommits && term !== null ? value : { node, group, role, term }, { node });
     }
   };
 }

@@ -1,5 +1,5 @@
 import { checkDurableVote, checkElectionSafety, type RuleViolation } from '../../checker/protocol.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 
 /**
  * How many consecutive responses prove that a node leads, or that its term or commit index fell. A

@@ -12,7 +12,7 @@ import { crashedAtStart } from '../../cluster/startup.ts';
 import { beginEvent, endEvent, eventsOf, recordEvent } from '../../history/events.ts';
 import { formatNemesis, isInjectable, keepsData } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
-import { workersOf } from '../../system/dependencies.ts';
+import { coordinatorsOf, workersOf } from '../../system/dependencies.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import { interruptedError } from '../harness-failure.ts';
 import { rulesOf } from '../kinds.ts';
@@ -75,8 +75,7 @@ export async function startCluster(run: Run): Promise<boolean> {
     await requireProbes(run);
   }
   const isLeaderless =
-    cluster.system.status !== undefined &&
-    (await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt));
+    hasAnyStatus(cluster.system) && (await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt));
   await requireLogIndexes(cluster);
   if (interrupt.requested) {
     return false;
@@ -144,14 +143,14 @@ async function handleStartupExit(run: Run, error: UsageError): Promise<null> {
 /** Starts to record the machine's load and the nodes' roles. */
 export function startMonitors(run: Run): void {
   const { cluster } = run;
-  const { status, observer } = cluster.system;
+  const { observer } = cluster.system;
   run.machine.recordTo(run.record);
 
   // Poll the nodes' status for their roles, unless they have no status or the simulator traces them
   // directly. Without polling, `watchTriggers` records what simulated nodes do, such as elections.
   const areRolesTraced =
     capabilitiesOf(cluster).seesEvents && observer?.traces !== undefined && observer.traceFile === undefined;
-  if (status !== undefined && !areRolesTraced) {
+  if (hasAnyStatus(cluster.system) && !areRolesTraced) {
     // Also check Raft's invariants on the polled statuses, unless the system's observer checks them
     // from inside the nodes, which is more precise.
     const rules = observerHooksOf(cluster.system).createMonitor === undefined ? createStatusRules(run) : null;
@@ -193,4 +192,8 @@ export async function verifyClients(run: Run): Promise<void> {
     }
   }
   endEvent(record, 'first-operations', undefined);
+}
+
+function hasAnyStatus(system: Run['cluster']['system']): boolean {
+  return system.status !== undefined || coordinatorsOf(system).size > 0;
 }

@@ -59,8 +59,10 @@ export async function electionTimesOut(
   interrupt: Interrupt,
 ): Promise<boolean> {
   const timeout = machine.deadline(timeoutMs);
-  const leader = await cluster.view.awaitFirstLeader({ isExpired: () => interrupt.requested || timeout.isExpired() });
-  return leader === null && !interrupt.requested;
+  const areLed = await cluster.groups.awaitFirstLeaders({
+    isExpired: () => interrupt.requested || timeout.isExpired(),
+  });
+  return !areLed && !interrupt.requested;
 }
 
 /**
@@ -73,7 +75,7 @@ export function leaderIsElected({ cluster, options, machine, interrupt }: Run): 
   const isLast = !machine.wasOverloaded;
   const poll: Condition['poll'] = async (deadline) => {
     const isExpired = () => interrupt.requested || deadline.isExpired();
-    if (!isLast && (await cluster.view.awaitFirstLeader({ isExpired })) !== null) {
+    if (!isLast && (await cluster.groups.awaitFirstLeaders({ isExpired }))) {
       return { gaps: [] };
     }
     const nodes = servingNodes(cluster);

@@ -4,7 +4,7 @@
 import { formatList, formatMember } from '../../base/format.ts';
 import { declinedAdvice } from '../../checker/health/gaps.ts';
 import { lastOutputLine } from '../../checker/verdict.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { Observation } from '../../history/settlement.ts';
 
 /** A node on which no operation succeeded. */

@@ -5,7 +5,7 @@ import { formatList } from '../../base/format.ts';
 import { describeBehind } from '../../checker/health/liveness.ts';
 import { formatIndexes } from '../../checker/health/replicas.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { Run } from '../run-state.ts';
 import type { Condition, Poll } from './settle.ts';
 import { replicationTimeoutMsOf } from './timeouts.ts';

@@ -131,7 +131,7 @@ export async function prepareSystem(input: SystemDefinition, name: string, file:
  * given `folder`, so that the hook can resolve paths too.
  */
 function resolveFiles(
-  { program, image, prepare }: Omit<Dependency, 'survives'>,
+  { program, image, prepare }: Omit<Dependency, 'survives' | 'status'>,
   folder: string,
   module: string,
 ): Pick<Dependency, 'program' | 'image' | 'prepare'> {

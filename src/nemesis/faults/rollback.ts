@@ -7,7 +7,7 @@
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { type Fault, type NemesisSpec, type RunOutline, requirePort } from '../nemesis.ts';
 import { hitting } from '../targets.ts';
 

@@ -1,7 +1,7 @@
 import * as v from 'valibot';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { plannedNodes, runAdmin, wasDeclined } from '../../cluster/membership.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { actionLogOf } from '../actions/action-log.ts';
 import { defineKind, type Fault, type NemesisContext } from '../nemesis.ts';
 import { parseNumberOption } from '../options.ts';

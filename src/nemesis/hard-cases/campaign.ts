@@ -8,7 +8,7 @@
 // - Pre-votes change no term. For them, it reports `isCandidate` for a whole election timeout, in
 //   which it must ask again, while it reaches voters that have all given up on their leader.
 
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { fewWrites } from '../player/watch.ts';
 import {
   type CaseContext,

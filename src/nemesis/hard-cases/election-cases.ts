@@ -4,7 +4,7 @@
 
 import { present } from '../../base/assert.ts';
 import { formatList, plural } from '../../base/format.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { fewWrites } from '../player/watch.ts';
 import { Campaign, unseenCampaign } from './campaign.ts';
 import {

@@ -10,7 +10,7 @@
 //   on timeout. `watch.sleep(n)` waits for n election timeouts.
 
 import type { Random } from '../../base/random.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { Watch } from '../player/watch.ts';
 import type { LoadControl } from '../ports.ts';
 

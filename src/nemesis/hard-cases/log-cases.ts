@@ -3,7 +3,7 @@
 // hard-case.ts describes the tools that they use.
 
 import { formatList } from '../../base/format.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { fewWrites, logEndOf } from '../player/watch.ts';
 import {
   type CaseContext,

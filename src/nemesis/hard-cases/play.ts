@@ -2,7 +2,7 @@
 
 import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { HardCaseStep } from '../../history/episode.ts';
 import type { HardCaseValue } from '../../history/event-values.ts';
 import { isolationOf } from '../faults/partition-shapes.ts';

@@ -6,8 +6,8 @@ import { shortenError } from '../../base/error-text.ts';
 import { recordOf, tryParseJson } from '../../base/value-checks.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { triggerDetectors } from '../../cluster/triggers.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
 import type { EventTopic, TriggerKind } from '../../history/episode.ts';
 import type { Countdown } from './countdown.ts';
 

@@ -3,7 +3,7 @@
 
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { Episode, RoleStep } from '../../history/episode.ts';
 import { dependenciesOf, workersOf } from '../../system/dependencies.ts';
 import type { WriteMonitor } from '../ports.ts';

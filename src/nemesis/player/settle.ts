@@ -2,7 +2,7 @@
 // cluster is stuck, and stays as it is for the checkers.
 
 import { hasMembers } from '../../cluster/membership.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import { earlyEnds } from '../../history/early-end.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Stage } from './stage.ts';

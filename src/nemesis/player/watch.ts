@@ -8,7 +8,7 @@
 
 import { servingNodes } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { TriggerKind } from '../../history/episode.ts';
 import type { AcknowledgedWrite, PlayerDeps, Write } from '../ports.ts';
 import type { Countdown } from './countdown.ts';

@@ -100,7 +100,7 @@ describe('without a time limit, on three nodes', () => {
   const { status, ...withoutStatus } = opaque;
   const onlyIsLeader: SystemDefinition = {
     ...opaque,
-    status: async (node, cluster) => ({ isLeader: (await status!(node, cluster)).isLeader }),
+    status: async (node, cluster) => ({ isLeader: (await status!(node, cluster)).isLeader === true }),
   };
 
   // Some cases depend on who wins an election, so other seeds may miss one in all of its attempts.

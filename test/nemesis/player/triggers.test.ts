@@ -76,7 +76,7 @@ const causes: Readonly<Record<(typeof kinds)[number], (cluster: SimCluster) => P
 it.each(kinds)('a %s is inferred from statuses if the cluster does not report it', async (kind) => {
   const options = specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '10' } }, 5);
   const cluster = createSimulation(options, { traced: false });
-  const { view } = withOverrides(cluster, { inspector: null });
+  const { view, groups } = withOverrides(cluster, { inspector: null });
   const reporters: string[] = [];
   const awaitReporter = async (durationMs: number): Promise<string | undefined> => {
     const endNs = cluster.clock.nowNs() + durationMs * 1e6;
@@ -89,7 +89,7 @@ it.each(kinds)('a %s is inferred from statuses if the cluster does not report it
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'first');
     view.triggers.subscribe((trigger) => void (trigger.kind === kind && reporters.push(trigger.node)));
-    const stopWatching = view.watch(() => {});
+    const stopWatching = groups.watch(() => {});
     const idleResult = await awaitReporter(1000);
     await causes[kind](cluster);
     const detected = await awaitReporter(20_000);

@@ -2,8 +2,8 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Clock } from '../../../src/base/ports/clock.ts';
+import { statusTimeoutsMs } from '../../../src/cluster/reports.ts';
 import { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
-import { statusTimeoutsMs } from '../../../src/cluster/view.ts';
 import { CallMonitor } from '../../../src/controller/monitors/call-monitor.ts';
 import { FaultMonitor } from '../../../src/controller/monitors/fault-monitor.ts';
 import { SuccessMonitor } from '../../../src/controller/monitors/success-monitor.ts';

@@ -9,7 +9,7 @@ import type { Operation } from '../../../history/operation.ts';
 
 type HistoryMigration = (history: Iterable<Operation>) => Iterable<Operation>;
 
-const historyMigrations: readonly HistoryMigration[] = [fromVersion0];
+const historyMigrations: readonly HistoryMigration[] = [fromVersion0, fromOneGroup];
 
 /** The version of the events that a run records. */
 export const historyFormat = historyMigrations.length;
@@ -62,6 +62,11 @@ function* fromVersion0(history: Iterable<Operation>): Generator<Operation> {
     }
   }
   yield* held;
+}
+
+/** Version 2 adds groups. An event that names none is about the group of all serving nodes. */
+function fromOneGroup(history: Iterable<Operation>): Iterable<Operation> {
+  return history;
 }
 
 function isIncompleteBeginning({ type, f, value }: Operation): boolean {

@@ -6,7 +6,11 @@ import { categoryOf, severities, severityOf } from '../../../checker/anomaly-kin
 import { withDiscarded } from './events.ts';
 import { mapRecords } from './records.ts';
 
-export const resultsMigrations: readonly Migration[] = [fromUnversioned];
+export const resultsMigrations: readonly Migration[] = [
+  fromUnversioned,
+  // Version 2 adds optional fields about groups.
+  (results) => results,
+];
 
 function fromUnversioned(results: Fields): Fields {
   const { checkers, findings, faults } = results;
