@@ -67,7 +67,9 @@ describe('after the faults', () => {
   });
 
   it('does not claim that all faults were healed if one was not', async () => {
-    const { text } = await recover(failure('EIO'), { faults: { hasSeenFault: true, track: () => () => true } });
+    const { text } = await recover(failure('EIO'), {
+      faults: { hasSeenFault: true, track: () => () => true, unconfirmed: new Set() },
+    });
     expect(text).toContain('after the end of the load and the last attempt to heal the faults');
   });
 
