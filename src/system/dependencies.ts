@@ -18,6 +18,11 @@ export interface HookedDependency extends Dependency {
    * `machine.serverKind`.
    */
   readonly chooseServer?: (request: ServerRequest) => string;
+  /**
+   * The coordinator of which this is one instance. A simulated system lists its instances as its
+   * dependencies, and they must stay one group.
+   */
+  readonly instanceOf?: string;
 }
 
 export interface ServerRequest {
@@ -63,7 +68,8 @@ const workerFaults = ['kill', 'pause', 'power', 'restart', 'clock', 'disk'];
 
 function instancesOf([name, dependency]: [string, Dependency]): readonly (readonly [string, Dependency])[] {
   if (dependency.status !== undefined) {
-    return instanceNames(name, dependency).map((instance) => [instance, dependency]);
+    const member = { instanceOf: name, ...dependency, instances: 1 };
+    return instanceNames(name, dependency).map((each) => [each, member]);
   }
   if (!isWorker(dependency)) {
     return [[name, dependency]];
@@ -84,10 +90,14 @@ export function isWorker({ program, port, instances, status }: Dependency): bool
 }
 
 /** Returns the machines of each dependency that has a `status`, by the dependency's name. */
-export function coordinatorsOf({ dependencies = {} }: Pick<SystemDefinition, 'dependencies'>): Map<string, string[]> {
-  const all = isTexts(dependencies) ? [] : Object.entries(dependencies);
-  const coordinators = all.filter(([, { status }]) => status !== undefined);
-  return new Map(coordinators.map(([name, dependency]) => [name, instanceNames(name, dependency)]));
+export function coordinatorsOf(system: Pick<SystemDefinition, 'dependencies'>): Map<string, string[]> {
+  const coordinators = new Map<string, string[]>();
+  for (const [machine, { instanceOf }] of dependenciesOf(system)) {
+    if (instanceOf !== undefined) {
+      coordinators.getOrInsert(instanceOf, []).push(machine);
+    }
+  }
+  return coordinators;
 }
 
 /** The names of a system's workers and cron jobs. */
