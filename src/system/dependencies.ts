@@ -18,6 +18,10 @@ export interface HookedDependency extends Dependency {
    * `machine.serverKind`.
    */
   readonly chooseServer?: (request: ServerRequest) => string;
+}
+
+/** The part of a dependency that runs on one machine. */
+interface Instance extends HookedDependency {
   /**
    * The coordinator of which this is one instance. A simulated system lists its instances as its
    * dependencies, and they must stay one group.
@@ -43,7 +47,7 @@ export interface ServerRequest {
  */
 export function dependenciesOf({
   dependencies = {},
-}: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, HookedDependency> {
+}: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, Instance> {
   if (isTexts(dependencies)) {
     return new Map(dependencies.map((name) => [name, {}]));
   }
