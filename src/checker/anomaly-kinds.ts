@@ -2,7 +2,7 @@
 //
 // To add a kind, report it from a checker, and give it a row in `rows`. A row lists only what
 // differs from `defaultRow`. A kind without a row, such as that of a user's invariant, gets the
-// defaults.
+// defaults. A user's kind with a built-in name is renamed first, by `userKind`.
 
 import { plural } from '../base/format.ts';
 
@@ -285,6 +285,9 @@ const rows: Rows = {
   assertion: { family: 'crash' },
   'out-of-memory': { family: 'crash' },
   'memory-error': { family: 'crash' },
+  // These rows only reserve the names, which `categoryOf` takes for lines in a log.
+  corruption: {},
+  'failing-line': {},
   'logged-error': { title: counted('programming error was logged', 'programming errors were logged') },
 
   'no-leader': { family: 'liveness', category: 'stall', title: () => 'The cluster never elected a leader' },
@@ -438,6 +441,22 @@ for (const [rank, [kind, given]] of Object.entries<Rows[string]>({ ...rows, ...r
 /** Returns the row of a kind of anomaly, or the default row if it has none. */
 export function anomalyKind(kind: string): RankedKind {
   return table.get(kind) ?? { ...defaultRow, rank: table.size };
+}
+
+/** A family's name stands for its kinds in signatures. */
+const families: ReadonlySet<string | undefined> = new Set(table.values().map(({ family }) => family));
+
+/** Sets a user's name apart from a built-in one that is spelled the same. */
+export function asUserDefined(name: string): string {
+  return `user-defined-${name}`;
+}
+
+/**
+ * Returns the kind under which a user's invariant reports a violation. Everything that reads an
+ * anomaly goes by its kind, so a built-in name would lend it a title, a severity and a signature.
+ */
+export function userKind(name: string): string {
+  return table.has(name) || families.has(name) ? asUserDefined(name) : name;
 }
 
 /** Returns the class of a kind of anomaly. `category` is from `categoryOf`. */

@@ -2,6 +2,7 @@ import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { foundText, isRecord, isText } from '../base/value-checks.ts';
 import { clientPairs, indicesOf, type Operation, type Pair } from '../history/operation.ts';
+import { userKind } from './anomaly-kinds.ts';
 import type { Anomaly, CheckerResult } from './verdict.ts';
 
 /** A client call, with everything known about it. */
@@ -34,7 +35,10 @@ export interface ClientCall {
 }
 
 export interface InvariantViolation {
-  /** A short name that reports use to group anomalies, such as `placed-twice`. */
+  /**
+   * A short name that reports use to group anomalies, such as `placed-twice`. One that a built-in
+   * check has too is reported with a prefix, as in `user-defined-lost`.
+   */
   readonly kind: string;
   /** A human-readable description of the anomaly. */
   readonly sentence: string;
@@ -109,7 +113,7 @@ function toAnomaly(violation: unknown, location: string, pairByCall: ReadonlyMap
 
   // In a history without invocations, both ends of a call are the same operation.
   const operations = calls.flatMap((call) => [...new Set(indicesOf(pairByCall.get(call)!))]);
-  return { kind, sentence, operations };
+  return { kind: userKind(kind), sentence, operations };
 }
 
 function badResultError(location: string, expected: string, found: unknown): UsageError {

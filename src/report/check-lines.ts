@@ -3,6 +3,7 @@
 
 import { abbreviate, plural } from '../base/format.ts';
 import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
+import { routineChecks } from '../checker/general-checks.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { type CheckerResult, checkMarks, checkOutcome, type Results } from '../checker/verdict.ts';
 import { isEventEnd } from '../history/events.ts';
@@ -22,31 +23,6 @@ export interface CheckLine {
   /** Why a summary should quote it even if it passed. A `routine` check is only named. */
   readonly role: 'guarantee' | 'caveat' | 'recovery' | 'routine';
 }
-
-/** The checks that are only named if they pass. */
-const routineChecks = new Set([
-  'protocol',
-  'crashes',
-  'progress',
-  'recovery',
-  'errors',
-  'shutdowns',
-  'subscriptions',
-  'logs',
-  'faults',
-  'sanity',
-]);
-
-/** The checks that `checkRun` adds to those of the workload. */
-export const generalChecks = new Set([
-  ...routineChecks,
-  'run',
-  'events',
-  'replicas',
-  'results',
-  'finalChecks',
-  'drivers',
-]);
 
 export const isBroadcastCheck = ({ stats }: CheckerResult): boolean => stats?.['endReads'] !== undefined;
 

@@ -6,6 +6,7 @@
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, formatList, plural } from '../base/format.ts';
+import { generalChecks } from '../checker/general-checks.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
 import { describeUnexplained } from '../checker/health/failed-requests.ts';
 import { notTried } from '../checker/health/fault-coverage.ts';
@@ -17,7 +18,7 @@ import { rulesOf } from '../controller/kinds.ts';
 import { isShrunk, machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf } from '../history/events.ts';
 import { nodeNemesisKinds } from '../nemesis/spec.ts';
-import { type CheckLine, generalChecks, isBroadcastCheck, listChecks } from './check-lines.ts';
+import { type CheckLine, isBroadcastCheck, listChecks } from './check-lines.ts';
 import type { RunData } from './input.ts';
 
 /** A run in a few lines, for people. The wording may change. */

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
+import { compose } from '../../src/checker/compose.ts';
 import { type ClientCall, defineInvariant, type InvariantViolation } from '../../src/checker/define-invariant.ts';
+import { signaturesOf } from '../../src/controller/signature.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { describeAnomalyKind } from '../../src/report/anomaly-descriptions.ts';
 
 const history: readonly Operation[] = [
   { index: 0, time: 1e6, type: 'invoke', process: 0, f: 'place', value: 'tea', node: 'n1' },
@@ -50,6 +54,30 @@ describe('a user-defined invariant', () => {
       valid: false,
       anomalies: [{ kind: 'cold', sentence: 'Cold.', operations: [0, 3] }],
     });
+  });
+
+  const violated = (kind: string) =>
+    defineInvariant((calls) => [{ kind, sentence: 'Cold.', calls: calls.slice(0, 1) }]);
+
+  it.each(['split-brain', 'stale-read', 'no-progress', 'election-safety', 'node-crash', 'G1c-realtime', 'loss'])(
+    'borrows nothing from the built-in %s',
+    (name) => {
+      const results = analyzeHistory(history, { own: violated(name) });
+      const kind = `user-defined-${name}`;
+      expect(results.findings).toMatchObject([{ kind, title: `1 ${kind} anomaly`, severity: 'safety' }]);
+      expect(describeAnomalyKind(results.findings[0]!.kind)).toBeNull();
+      const spec = { workload: { name: 'orders', module: './orders.ts', options: {} } };
+      expect(signaturesOf(spec, results, history)).toMatchObject([{ id: `${kind} in orders`, severity: 'safety' }]);
+    },
+  );
+
+  it('has a finding of its own beside a built-in anomaly of the same name', () => {
+    const anomalies = [{ kind: 'lost', sentence: 'Lost.', operations: [0, 3] }];
+    const both = compose({ set: () => ({ valid: false, reason: 'lost', anomalies }), own: violated('lost') });
+    expect(analyzeHistory(history, { both }).findings.map(({ title }) => title)).toEqual([
+      '1 write was lost',
+      '1 user-defined-lost anomaly',
+    ]);
   });
 
   it('is unknown if no call succeeded', () => {

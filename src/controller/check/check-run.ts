@@ -11,8 +11,10 @@ import { distinctBy } from '../../base/multimap.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { stringify } from '../../base/stringify.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
+import { asUserDefined } from '../../checker/anomaly-kinds.ts';
 import type { Checker } from '../../checker/compose.ts';
 import { checkCorruptResults } from '../../checker/corrupt-results.ts';
+import { generalChecks } from '../../checker/general-checks.ts';
 import {
   type CrashOrigins,
   checkCrashes,
@@ -207,7 +209,11 @@ function correctnessCheckers(spec: RunSpec, workload: Workload, limits: Resource
   rejectUnusedLimits(workload, limits);
   const checkers = workloadCheckers(workload, limits, spec.system);
   return Object.fromEntries(
-    Object.entries(checkers).map(([name, check]) => [name, atEachFinalState(check, isPrefixClosed(workload, name))]),
+    Object.entries(checkers).map(([name, check]) => [
+      // Under the same name, one of the two checks would replace the other.
+      generalChecks.has(name) ? asUserDefined(name) : name,
+      atEachFinalState(check, isPrefixClosed(workload, name)),
+    ]),
   );
 }
 

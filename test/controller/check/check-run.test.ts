@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
+import { defineInvariant } from '../../../src/checker/define-invariant.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
+import { getWorkload } from '../../../src/workload/workloads.ts';
 import { specOf } from '../../support/spec.ts';
 
 it('never calls a run valid if it has an event that cannot be read', async () => {
@@ -15,4 +17,22 @@ it('never calls a run valid if it has an event that cannot be read', async () =>
   expect(results.valid).toBe(true);
   expect(verdictWithCrash({ node: 'n1', exitCode: 1, output: '' })).toBe(false);
   expect(verdictWithCrash({ node: 1 })).toBe('unknown');
+});
+
+it("keeps both a user's checker and a general check of the same name", async () => {
+  const spec = specOf({ backend: 'sim', nemeses: [], timeLimitMs: 1000 }, 1);
+  const { operations, results } = await simulateRun(spec);
+  const general = Object.keys(results.checkers).filter((name) => !(name in getWorkload(spec.workload.name).checkers));
+  expect(general).toContain('progress');
+
+  const violated = defineInvariant(() => [{ kind: 'cold', sentence: 'Cold.', calls: [] }]);
+  const checkers = Object.fromEntries(general.map((name) => [name, violated]));
+  const workload = { ...getWorkload(spec.workload.name), checkers };
+  const checked = checkRun({ ...spec, workload: { ...spec.workload, module: './own.ts' } }, operations, { workload });
+  for (const name of general) {
+    expect([checked.checkers[name]?.valid, checked.checkers[`user-defined-${name}`]?.valid], name).toEqual([
+      true,
+      false,
+    ]);
+  }
 });
