@@ -77,6 +77,22 @@ describe('the defaults in the help are true', () => {
   const withFields = (fields: Partial<typeof definition>) =>
     ofModule({ system: { ...system, definition: { ...definition, ...fields } } });
 
+  it('for the workload, whatever the order of the clients', async () => {
+    const [, topic = ''] = /the first in list (\w+)$/.exec((await defaultsOf('run'))['--workload']!) ?? [];
+    const listed: { name: string }[] = JSON.parse((await runInProcess(['list', topic, '--json'])).stdout)[topic];
+    const set = () => ({ add: async () => {}, read: async () => [] });
+    const register = () => ({ write: async () => {}, read: async () => null });
+    const first = listed.find(({ name }) => name === 'set' || name === 'register')!;
+    for (const clients of [
+      { set, register },
+      { register, set },
+    ]) {
+      expect(
+        ofModule({ system: { ...system, definition: defineSystem({ ...definition, clients }) } }).workload.name,
+      ).toBe(first.name);
+    }
+  });
+
   it('for run', async () => {
     const [raft, module, large] = [ofRaft(), ofModule(), ofModule({ nodeCount: 7 })];
     const { readersPerNode = 0 } = getWorkload('watch');
@@ -103,7 +119,6 @@ describe('the defaults in the help are true', () => {
       expect([describeDuration(other), other.rate]).toEqual([describeDuration(raft), raft.rate]);
     }
     expect(describeDuration(ofRaft({ nemeses: [] }))).toBe(describeDuration(timed));
-    expect(raft.workload.name).toBe(supportedWorkloads(requestOf({ backend: 'sim' }).system.definition)[0]!.name);
     expect(withFields({ nodes: 3 }).nodes).toHaveLength(3);
     expect(withFields({ ready: { nodeTimeoutMs: 90_000 } }).recoveryTimeoutMs).toBe(90_000);
     const onlyPauses = withFields({ survives: ['pause'] });

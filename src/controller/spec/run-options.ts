@@ -193,7 +193,7 @@ export const codeOptions = {
     group: 'Load',
     type: workloadType,
     description: 'what the clients do; options follow colons, as in append:keys=6',
-    defaultDescription: 'the first workload that the system supports',
+    defaultDescription: 'of those that the system supports, the first in "list workloads"',
   },
   nemeses: {
     name: 'nemesis',
