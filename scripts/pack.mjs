@@ -6,7 +6,7 @@
 // own, `@raft-chaos/raft`. That has the README, description and commands in scripts/packages/,
 // and the files which those commands and the part's entry in package.json reach.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
@@ -23,7 +23,7 @@ const { values, positionals } = parseArgs({ allowPositionals: true, options: { l
 const target = resolve(positionals[0] ?? join(root, 'packages'));
 mkdirSync(target, { recursive: true });
 if (!values.light) {
-  await pack(assembleHarness);
+  execFileSync('npm', ['pack', '--silent', '--pack-destination', target], { cwd: root, stdio: 'inherit' });
 }
 for (const part of parts) {
   await pack((folder) => assemblePart(part, folder));
@@ -35,20 +35,6 @@ async function pack(assemble) {
   await assemble(folder.path);
   const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', target];
   execFileSync('npm', args, { cwd: folder.path, stdio: 'inherit' });
-}
-
-/** Writes the files that package.json lists into a folder, with no link to a file that it omits. */
-function assembleHarness(folder) {
-  execFileSync('npm', ['pack', '--silent', '--pack-destination', folder], { cwd: root });
-  const tarball = join(folder, readdirSync(folder)[0]);
-  execFileSync('tar', ['-xzf', tarball, '--strip-components=1', '-C', folder]);
-  rmSync(tarball);
-
-  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
-  const packed = new Map(names.map((name) => [join(root, name), name]));
-  for (const page of names.filter((name) => name.endsWith('.md'))) {
-    writeFileSync(join(folder, page), withPackageLinks(join(root, page), packed, main));
-  }
 }
 
 /** Writes the package of a part into a folder: its code, its documents and its manifest. */

@@ -15,6 +15,7 @@ import { dirname, join } from 'node:path';
 import vm from 'node:vm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeAddresses } from '../examples/library/addresses.ts';
+import { withDirectory } from './cli/command-line.ts';
 import { relativeLinksIn } from './support/pages.ts';
 import { userProject } from './support/user-project.ts';
 
@@ -82,6 +83,24 @@ it('a released page links to the tagged repository for what its package omits', 
   expect(readme).toContain('](https://github.com/owner/name/raw/v1.2.3/docs/report.png)');
 });
 
+/** Unpacks a tarball beside itself, and returns the targets of links that it lacks. */
+function deadLinksIn(tarball: string): string[] {
+  const unpacked = mkdtempSync(join(dirname(tarball), 'links-'));
+  execFileSync('tar', ['-xf', tarball, '-C', unpacked]);
+  const targets = globSync(join(unpacked, 'package/{,.github/}**/*.md')).flatMap((page) =>
+    relativeLinksIn(readFileSync(page, 'utf8')).map((link) => join(dirname(page), link.replace(/#.*/, ''))),
+  );
+  expect(targets, tarball).not.toHaveLength(0);
+  return targets.filter((path) => !existsSync(path));
+}
+
+it('the tarball of `npm pack` links to no file that it lacks', { tags: 'integration' }, async () => {
+  await withDirectory(async (project) => {
+    const name = execFileSync('npm', ['pack', '--silent', root], { cwd: project, encoding: 'utf8' }).trim();
+    expect(deadLinksIn(join(project, name))).toEqual([]);
+  });
+});
+
 const tool = (path: string) => join(root, 'node_modules', path);
 
 describe('the installed packages', { tags: 'slow' }, () => {
@@ -103,16 +122,7 @@ describe('the installed packages', { tags: 'slow' }, () => {
 
   it('link to no file that they lack', () => {
     for (const tarball of tarballs) {
-      const unpacked = mkdtempSync(join(folder, 'links-'));
-      execFileSync('tar', ['-xf', tarball, '-C', unpacked]);
-      const targets = globSync(join(unpacked, 'package/{,.github/}**/*.md')).flatMap((page) =>
-        relativeLinksIn(readFileSync(page, 'utf8')).map((link) => join(dirname(page), link.replace(/#.*/, ''))),
-      );
-      expect(targets, tarball).not.toHaveLength(0);
-      expect(
-        targets.filter((path) => !existsSync(path)),
-        tarball,
-      ).toEqual([]);
+      expect(deadLinksIn(tarball), tarball).toEqual([]);
     }
   });
 
