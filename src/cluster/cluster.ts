@@ -432,11 +432,11 @@ export interface Cluster {
    */
   restart(node: string): Promise<void>;
   /**
-   * Kills a node and restarts it from the system's `upgradeTo` image, keeping its
-   * data. Resolves to the image name once the process is running, without waiting for it to
-   * respond.
+   * Kills a node and restarts it from the system's `upgradeTo` image, or from its `old` image
+   * again, keeping its data. Resolves to the image name once the process is running, without
+   * waiting for it to respond.
    */
-  upgrade(node: string): Promise<string>;
+  upgrade(node: string, version?: 'old' | 'new'): Promise<string>;
   /**
    * Inspects a node from the outside: its process state according to the kernel, and whether its
    * client port accepts connections. A simulation answers from its state, in no virtual time.

@@ -21,9 +21,9 @@ export interface Maintenance {
   /**
    * Replaces the disk of a held-down node with an empty one. From then on, the node is started with
    * `NodeDescriptor.joins` set, which tells it to join the existing cluster instead of founding a
-   * new one.
+   * new one. Resolves to the node's writable mounts, such as host folders, which keep their data.
    */
-  wipe(node: string): Promise<void>;
+  wipe(node: string): Promise<readonly string[]>;
   /** Reads the files whose absolute paths match, in the order of their paths. */
   readFiles(node: string, pattern: RegExp): Promise<readonly DataFile[]>;
 }

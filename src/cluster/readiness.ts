@@ -192,15 +192,17 @@ export async function callClusterHook(cluster: HookAccess, timeoutMs: number): P
 }
 
 /** Asks a node for the system's version. Resolves to undefined if the system reports none. */
-export async function readVersion(cluster: HookAccess): Promise<string | undefined> {
+export async function readVersion(
+  cluster: HookAccess,
+  node = cluster.plan.nodes[0]?.name,
+  timeoutMs = clusterTimeoutMsOf(cluster.system),
+): Promise<string | undefined> {
   const { system, plan, clock } = cluster;
-  const [first] = plan.nodes;
-  if (system.version === undefined || first === undefined) {
+  if (system.version === undefined || node === undefined) {
     return undefined;
   }
-  const timeoutMs = clusterTimeoutMsOf(system);
   try {
-    return await withTimeout(clock, timeoutMs, system.version(new TestedNode(first.name, cluster, timeoutMs), plan));
+    return await withTimeout(clock, timeoutMs, system.version(new TestedNode(node, cluster, timeoutMs), plan));
   } catch (thrown) {
     return `unknown: ${messageOf(thrown)}`;
   }

@@ -8,6 +8,7 @@ import { shellQuote } from '../base/escape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { FaultTraits } from '../system/fault-traits.ts';
+import { kindOf } from '../system/kind.ts';
 import { maySurvive } from '../system/scenarios.ts';
 import type { SystemOptions } from '../system/tuning.ts';
 import { action } from './faults/action.ts';
@@ -157,11 +158,13 @@ export function namedCases({ name, options }: NemesisSpec): readonly string[] {
 /**
  * Whether a node must still have its data after a restart. The system must claim to survive kills,
  * and no nemesis may wipe a node. A user-defined one may, and so may a change of members that uses
- * the action `removeMember`.
+ * the action `removeMember`. In a service, an erasure hits only dependencies.
  */
 export function keepsData(system: SystemDefinition, options: SystemOptions, specs: readonly NemesisSpec[]): boolean {
   const mayWipe = (spec: NemesisSpec) =>
-    isModule(spec.name) || (system.actions?.removeMember && traitsOf(spec).changesMembers);
+    isModule(spec.name) ||
+    (system.actions?.removeMember && traitsOf(spec).changesMembers) ||
+    (kindOf(system) === 'replicated' && traitsOf(spec).erasesData);
   return maySurvive(system, options, kill.name) && !specs.some(mayWipe);
 }
 

@@ -17,9 +17,8 @@ export interface NodeDescriptor {
    */
   readonly address?: string;
   /**
-   * Tells the system's functions, such as `command`, that a fault has removed the node from the
-   * cluster and erased its data. The node must then join the running cluster instead of
-   * bootstrapping a new one.
+   * Tells the system's functions, such as `command`, that a fault has erased the node's data. The
+   * node must then join the running cluster instead of bootstrapping a new one.
    */
   readonly joins?: boolean;
 }

@@ -24,6 +24,10 @@ export interface FaultTraits {
   readonly demandsStrikes?: boolean;
   readonly changesMembers?: boolean;
   readonly changesImage?: boolean;
+  /** Whether it leaves the nodes on different versions, which the other faults should meet. */
+  readonly mixesVersions?: boolean;
+  /** Whether its second fault undoes the first, so that a run has tested it only after both. */
+  readonly needsSecondFault?: boolean;
   readonly skewsClocks?: boolean;
   /** Whether it makes disks slow, full or faulty, or changes what is on them. */
   readonly impairsDisks?: boolean;
@@ -31,6 +35,8 @@ export interface FaultTraits {
   readonly damagesFiles?: boolean;
   readonly erasesData?: boolean;
 
+  /** Scenarios leave it out of smaller clusters. */
+  readonly minNodes?: number;
   /** Whether it needs control of a node's container, which the harness lacks on Kubernetes. */
   readonly needsOwnContainer?: boolean;
   /** Whether it deletes pods, and so needs Kubernetes. */

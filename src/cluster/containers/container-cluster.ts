@@ -179,7 +179,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
    */
   protected abstract exitHandling(node: string): Promise<ExitHandling>;
   protected abstract addressNames(): Promise<NameOfAddress>;
-  abstract upgrade(node: string): Promise<string>;
+  abstract upgrade(node: string, version?: 'old' | 'new'): Promise<string>;
 
   get plan(): ClusterInfo {
     return this.#plan;

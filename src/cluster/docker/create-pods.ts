@@ -43,12 +43,15 @@ import type { PodContainer } from './testcontainer.ts';
  */
 export interface DockerPod extends Pod {
   /**
-   * Replaces the node's container with one created from the upgrade image. Resolves to that image's
-   * name and ID.
+   * Replaces the node's container with one created from the upgrade image, or from the `old` image
+   * again. Resolves to that image's name and ID.
    */
-  readonly upgrade: () => Promise<string>;
-  /** Replaces the node's container with an empty one. Absent if the harness did not create it. */
-  readonly wipe?: () => Promise<void>;
+  readonly upgrade: (version: 'old' | 'new') => Promise<string>;
+  /**
+   * Replaces the node's container with an empty one, and resolves to its writable mounts. Absent if
+   * the harness did not create it.
+   */
+  readonly wipe?: () => Promise<readonly string[]>;
   readonly process: NodeProcess;
 }
 
@@ -130,11 +133,14 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   // node's data, changes `descriptor` so that the node joins the running cluster. Each change also
   // applies to all later replacements.
   const { images } = request;
-  let image = { source: imageOf(program, plan.options), built: builtImageOf(images, node) };
+  const oldImage = { source: imageOf(program, plan.options), built: builtImageOf(images, node) };
+  let image = oldImage;
   let descriptor = planned;
+  let mounts: readonly string[] = [];
   const addContainer = async (suffix: string, options: Pick<NodeOptions, 'until' | 'dataFrom'> = {}) => {
     const container = await podContainer(engine.docker, definitionOf(plan, descriptor, image.source, image.built));
     requireDisposableMounts(node, container, image.source);
+    mounts = container.writableMounts;
     // A program on the Raft library gets the probe preloaded through `NODE_OPTIONS`. The image's
     // variables are needed so that its own `NODE_OPTIONS` can be kept.
     const inherited = program.raftLibrary === undefined ? [] : await inheritedVariables(engine, container);
@@ -158,12 +164,14 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   // A wipe and an upgrade both replace the node's container, and keep its agent. An upgrade also
   // copies the node's data into the new container.
   let replacements = 0;
-  const wipe = async (): Promise<void> => {
+  const wipe = async (): Promise<readonly string[]> => {
     descriptor = { ...planned, joins: true };
     await process.replace(() => addContainer(`-wipe-${++replacements}`, { until: 'created' }));
+    return mounts;
   };
-  const upgrade = async (): Promise<string> => {
-    image = { source: upgradeImageOf(system, plan.options) ?? imageOf(system, plan.options), built: images.upgrade };
+  const upgrade = async (version: 'old' | 'new'): Promise<string> => {
+    const source = upgradeImageOf(system, plan.options) ?? imageOf(system, plan.options);
+    image = version === 'old' ? oldImage : { source, built: images.upgrade };
     const upgraded = await process.replace((previous) =>
       addContainer(`-upgrade-${++replacements}`, { until: 'created', dataFrom: previous }),
     );

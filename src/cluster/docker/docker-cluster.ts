@@ -151,8 +151,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     await settleAll([this.clocks?.healAll(), this.disks?.healAll(), super.healAll()]);
   }
 
-  async upgrade(node: string): Promise<string> {
-    return this.getPod(node).upgrade();
+  async upgrade(node: string, version: 'old' | 'new' = 'new'): Promise<string> {
+    return this.getPod(node).upgrade(version);
   }
 
   override async collect(directory: string, originNs?: number): Promise<void> {

@@ -15,6 +15,7 @@ export function createMaintenance(getNode: (name: string) => SimNode): Maintenan
       node.host.disk.wipe();
       // Without its data, the node must join the existing cluster when it next starts.
       node.joins = true;
+      return [];
     },
     readFiles: async (name, pattern) =>
       filesAt(getNode(name).host.disk, '/data').filter(({ path }) => pattern.test(path)),

@@ -75,6 +75,20 @@ function withActions(claimed: readonly NemesisSpec[], { system }: SystemConfig):
   return isMissing ? [...claimed, nemesisSpec('action')] : claimed;
 }
 
+/**
+ * An upgrade that stops halfway goes first, so that the other faults meet mixed versions. Another
+ * upgrade would end that state, so a run draws one of them.
+ */
+export function withOneUpgrade(specs: readonly NemesisSpec[], { random }: ScenarioRun): readonly NemesisSpec[] {
+  const upgrades = specs.filter((spec) => traitsOf(spec).changesImage && !hasTiming(spec));
+  if (!upgrades.some((spec) => traitsOf(spec).mixesVersions)) {
+    return specs;
+  }
+  const drawn = random.fork('upgrade').pick(upgrades);
+  const others = specs.filter((spec) => !upgrades.includes(spec));
+  return traitsOf(drawn).mixesVersions ? [drawn, ...others] : [...others, drawn];
+}
+
 /** Returns the allowed faults that damage files, such as `disk:files=*.wal`. */
 export function allowedDamage(context: ScenarioContext): readonly NemesisSpec[] {
   const specs = context.given.nemeses === undefined ? claimedFaults(context) : allowedFaults(context);
@@ -120,7 +134,8 @@ export function fitsCluster(config: SystemConfig, spec: NemesisSpec): boolean {
   if (config.nodeCount < 3 && (onlyWipes(config, spec) || traitsOf(spec).damagesFiles)) {
     return false;
   }
-  return fitsPlatform(spec, config.onKubernetes) && fitsClusterSize(spec, machineCountOf(config));
+  const isLargeEnough = config.nodeCount >= (traitsOf(spec).minNodes ?? 0);
+  return isLargeEnough && fitsPlatform(spec, config.onKubernetes) && fitsClusterSize(spec, machineCountOf(config));
 }
 
 /**

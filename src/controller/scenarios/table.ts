@@ -19,6 +19,7 @@ import {
   allowsThreadPauses,
   mayUse,
   withNemesisOptions,
+  withOneUpgrade,
 } from './allowed-faults.ts';
 import { mixed } from './mixed.ts';
 import { longOutageScenario, overlapScenario } from './overlap.ts';
@@ -47,7 +48,7 @@ export const standard: Scenario = {
   keepsDefaults: true,
   plan: (run) => {
     const { controlsHardware } = capabilitiesOf(run);
-    const allowed = allowedFaults(run);
+    const allowed = withOneUpgrade(allowedFaults(run), run);
     // Unless they are asked for, omit thread pauses, which conflict with other faults.
     const isDefault = (spec: NemesisSpec) =>
       (!traitsOf(spec).holdsThread || allowed.every((other) => traitsOf(other).holdsThread)) &&

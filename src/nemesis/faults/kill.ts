@@ -1,19 +1,15 @@
 import * as v from 'valibot';
-import { present } from '../../base/assert.ts';
-import { UsageError } from '../../base/errors.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { optionalDependenciesOf } from '../../system/dependencies.ts';
 import { defineKind } from '../nemesis.ts';
 import { caseOption, parseChoice } from '../options.ts';
 import { nodeChooser, onNodes, randomTargetOption, targetOption } from '../targets.ts';
-import { createOutage, type Signal, signals, stopNode } from './outage.ts';
+import { createErasure, erasureChooser, validateErasure } from './erasure.ts';
+import { createOutage, signals, stopNode } from './outage.ts';
 
 const dataChoices = ['keep', 'erase'] as const;
 
 /**
  * The nemesis that kills nodes and restarts them. They lose their memory and connections, but keep
- * their files. `data=erase` deletes the files too. It is allowed only for an optional dependency:
- * one that the system can do without, such as a cache.
+ * their files. `data=erase` deletes the files too (erasure.ts).
  */
 export const kill = defineKind({
   name: 'kill',
@@ -21,22 +17,25 @@ export const kill = defineKind({
   options: {
     ...targetOption,
     signal: `one of ${signals.join(', ')} (default: kill); term shuts nodes down gracefully`,
-    data: `one of ${dataChoices.join(', ')} (default: keep); erase deletes the data of the killed nodes, and requires that nodes= names only optional dependencies`,
+    data: `one of ${dataChoices.join(', ')} (default: keep); with erase, one replica of a group at a time returns with an empty disk, or the optional dependencies in nodes= do`,
     ...caseOption,
   },
   participle: 'killed',
-  traits: ({ signal, data }) => ({ stopsBy: signal === 'term' ? 'shutdown' : 'crash', erasesData: data === 'erase' }),
-  validate: ({ options: { data, nodes } }, { system }) => {
-    if (data === 'erase' && !nodes?.split('+').every((node) => optionalDependenciesOf(system).includes(node))) {
-      const remedy = 'Name them with nodes=, and declare them with `optional: true`.';
-      throw new UsageError('bad-option', '--nemesis kill:data=erase applies only to optional dependencies', { remedy });
+  traits: ({ signal, data, nodes }) => ({
+    stopsBy: signal === 'term' ? 'shutdown' : 'crash',
+    erasesData: data === 'erase',
+    ...(data === 'erase' && nodes === undefined && { minNodes: 3 }),
+  }),
+  validate: (spec, run) => {
+    if (spec.options['data'] === 'erase') {
+      validateErasure(spec, run);
     }
   },
   target: (cluster) => onNodes(cluster, { signal: v.picklist(signals), data: v.optional(v.literal('erase')) }),
   create: (options, context) => {
-    const choose = nodeChooser(options, 'kill', context);
     const signal = parseChoice(options['signal'] ?? 'kill', signals, 'signal');
     const data = parseChoice(options['data'] ?? 'keep', dataChoices, 'data');
+    const choose = data === 'erase' ? erasureChooser(options, context) : nodeChooser(options, 'kill', context);
     const erasure = data === 'erase' ? { data, note: 'data erased' } : {};
     // `first` is the node to prefer as a target, if any.
     return async (cluster, first) => ({ ...(await choose(cluster, first)), signal, ...erasure });
@@ -44,10 +43,11 @@ export const kill = defineKind({
   // `maintenance` is the cluster's interface for wiping disks. Not every cluster has it.
   isInjectable: ({ maintenance }, options) => maintenance !== null || options['data'] !== 'erase',
   createFault: ({ nodes, signal, data }, cluster) => {
-    const stop = data === 'erase' ? stopAndErase : stopNode;
-    const stopVerb = signal === 'term' ? 'send SIGTERM to' : 'kill';
-    const verb = data === 'erase' ? 'stop and erase the data of' : stopVerb;
-    return { ...createOutage(nodes, cluster, signal, (node) => stop(cluster, node, signal)), verb };
+    if (data === 'erase') {
+      return createErasure(nodes, signal, cluster);
+    }
+    const verb = signal === 'term' ? 'send SIGTERM to' : 'kill';
+    return { ...createOutage(nodes, cluster, signal, (node) => stopNode(cluster, node, signal)), verb };
   },
   randomOptions: (random) => {
     const target = randomTargetOption(random);
@@ -55,18 +55,3 @@ export const kill = defineKind({
     return isGraceful ? { ...target, signal: 'term' } : target;
   },
 });
-
-/**
- * Stops a node and wipes its disk. Meanwhile the node is in `heldDown`, which
- * keeps the healing of another fault from restarting it.
- */
-async function stopAndErase(cluster: Cluster, node: string, signal: Signal): Promise<void> {
-  const maintenance = present(cluster.maintenance, 'the cluster cannot erase data');
-  maintenance.heldDown.add(node);
-  try {
-    await stopNode(cluster, node, signal);
-    await maintenance.wipe(node);
-  } finally {
-    maintenance.heldDown.delete(node);
-  }
-}

@@ -36,6 +36,7 @@ import {
   membershipStages,
   nonVoters,
 } from './membership-shapes.ts';
+import { takingVotes } from './missing-copies.ts';
 import { cutLinks, split } from './partition-shapes.ts';
 import { createReplacement } from './replacement.ts';
 import { sendSingleRequest } from './single-request.ts';
@@ -112,7 +113,9 @@ export const membership = defineKind({
       return createReplacement(target.nodes[0]!, target.isRunning, cluster);
     }
     const { shape, stages, via } = target;
-    return via === undefined ? createFault(shape, stages, cluster) : createSingleChange(stages[0]!, via, cluster);
+    const fault =
+      via === undefined ? createFault(shape, stages, cluster) : createSingleChange(stages[0]!, via, cluster);
+    return takingVotes(fault, cluster);
   },
   randomOptions: (random) => ({
     ...randomChoiceOption(random, 'target', targets),

@@ -8,6 +8,7 @@
 // - Once removed, it stays down until it is added, even if another fault tries to restart it.
 // - One node is replaced at a time. If other faults keep a replacement from finishing, it is
 //   continued before the next replacement, or in the recovery phase.
+// - No node is replaced while another replica of its groups has yet to recover from an erasure.
 
 import { present } from '../../base/assert.ts';
 import { type Deadline, deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
@@ -18,6 +19,7 @@ import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
 import { hitting } from '../targets.ts';
+import { type MissingCopy, missingCopiesOf } from './missing-copies.ts';
 import { hasExitedByItself } from './outage.ts';
 import { isServing } from './rolling.ts';
 
@@ -36,6 +38,11 @@ const replacements = new WeakMap<Cluster, Replacement>();
 export function createReplacement(node: string, isRunning: boolean, cluster: Cluster): Fault {
   const replacement = new Replacement(node, cluster);
   const after = (timeoutMs: number) => deadlineAfter(cluster.clock, timeoutMs * cluster.timeScale);
+  const missing = missingCopiesOf(cluster);
+  const findErasure = () =>
+    cluster.maintenance?.heldDown.has(node)
+      ? 'another fault is changing its files'
+      : missing.beside(node).find(({ cause }) => cause === 'erasure')?.reason;
   let hasBegun = false;
 
   return {
@@ -46,13 +53,17 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
 
     inject: async () => {
       await finishReplacement(cluster, after(joinTimeoutMs));
+      if (findErasure() !== undefined) {
+        await missing.refresh(node);
+      }
       const previous = replacements.get(cluster);
-      if (previous !== undefined && previous.step !== 'done') {
-        const evidence = [`${node}: spared, as ${previous.node} is still being replaced`];
-        return { evidence, effective: false, observed: {} };
+      const obstacle = previous !== undefined && previous.step !== 'done' ? previous.reason : findErasure();
+      if (obstacle !== undefined) {
+        return { evidence: [`${node}: spared, as ${obstacle}`], effective: false, observed: {} };
       }
 
       hasBegun = true;
+      missing.add(replacement);
       replacements.set(cluster, replacement);
       await replacement.remove(isRunning, after(removeTimeoutMs));
       return replacement.takeEvidence();
@@ -90,8 +101,10 @@ export interface UnfinishedReplacement {
   readonly reason: string;
 }
 
-class Replacement {
+class Replacement implements MissingCopy {
   readonly node: string;
+  readonly cause = 'membership';
+  readonly reason: string;
   step: 'remove' | 'add' | 'join' | 'done' = 'remove';
   /** Why the last attempt at `step` failed. */
   obstacle = '';
@@ -111,6 +124,7 @@ class Replacement {
 
   constructor(node: string, cluster: Cluster) {
     this.node = node;
+    this.reason = `${node} is still being replaced`;
     this.#cluster = cluster;
     this.#maintenance = present(cluster.maintenance, 'the backend supports this fault');
   }
@@ -128,6 +142,10 @@ class Replacement {
     this.#isBusy = false;
 
     await this.#advanceUntil(() => this.step !== 'remove', deadline);
+  }
+
+  async isBack(): Promise<boolean> {
+    return this.step === 'done';
   }
 
   finish(deadline: Deadline): Promise<void> {

@@ -2,6 +2,7 @@ import type { Random } from '../../base/random.ts';
 import { awaitResponse } from '../../cluster/await-response.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { callClusterHook, clusterTimeoutMsOf } from '../../cluster/readiness.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import type { Fault } from '../nemesis.ts';
 import { describeConnection } from './outage.ts';
 
@@ -64,7 +65,8 @@ export function rollingRestart(
 
 /**
  * Whether the node accepts clients, meets the system's own `ready` conditions, and is or follows a
- * leader. A dependency, such as a database, only has to be running and `ready`.
+ * leader in each of its groups. A dependency, such as a database, only has to be running and
+ * `ready`.
  */
 export async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const { state, connection } = await cluster.observe(node);
@@ -81,21 +83,28 @@ export async function isServing(cluster: Cluster, node: string): Promise<boolean
   } catch {
     return false;
   }
-  return !cluster.view.hasStatus || hasLeader(cluster, node);
+  const { groups } = cluster;
+  const views = groups.groupsOf(node).flatMap((name) => (groups.get(name).hasLeader ? groups.view(name) : []));
+  for (const view of views) {
+    if (view.hasStatus && !(await hasLeader(view, node))) {
+      return false;
+    }
+  }
+  return true;
 }
 
 /**
- * Whether the cluster has a leader, and this node either is that leader or follows one. A node that
+ * Whether the group has a leader, and this node either is that leader or follows one. A node that
  * the leader does not list as a member also passes, because it cannot be expected to follow.
  */
-async function hasLeader(cluster: Cluster, node: string): Promise<boolean> {
-  const leader = await cluster.view.leaderStatus('normal');
+async function hasLeader(view: ClusterView, node: string): Promise<boolean> {
+  const leader = await view.leaderStatus('normal');
   if (leader === null) {
     return false;
   }
   if (leader.node === node || leader.members?.some(({ id }) => id === node) === false) {
     return true;
   }
-  const status = await cluster.view.status(node, 'normal');
+  const status = await view.status(node, 'normal');
   return status !== null && status.leader !== null;
 }

@@ -3,7 +3,8 @@
 // 1. the failover test: a long fault that hits the leader, and leaves a quorum;
 // 2. one fault of each other nemesis;
 // 3. the hard cases, if the cluster holds elections;
-// 4. with several nemeses and elections, another fault of each, and two random episodes;
+// 4. with several nemeses and elections, another fault of each, and two random episodes; otherwise
+//    only those that undo a first fault, such as the rollback of an upgrade;
 // 5. until the time limit, more faults and random episodes by turns.
 //
 // Only a run without a time limit of the user's goes into overtime, for the first four.
@@ -13,6 +14,7 @@ import type { Episode, NemesisStep } from '../../history/episode.ts';
 import { casesOf, plannedCases } from '../hard-cases/cases.ts';
 import type { Nemesis } from '../nemesis.ts';
 import { longFaultMsOf } from '../player/watch.ts';
+import { traitsOf } from '../spec.ts';
 import { hasTiming } from '../timing.ts';
 import { randomEpisode } from './random.ts';
 import { electionMsOf, hasElections, type SourceContext, settleAfter } from './source.ts';
@@ -55,6 +57,11 @@ export function* inTurn(context: SourceContext): Iterable<Episode> {
     while (randomCount < 2 && allowsRandom() && hasTime(context, 'random', context.overtimeMs)) {
       yield randomEpisode(context, ++randomCount);
     }
+  } else {
+    yield* eachOnce(
+      context,
+      round.filter(({ spec }) => traitsOf(spec).needsSecondFault),
+    );
   }
   for (let turn = 0; round.length > 0 && hasTime(context, 'fault'); turn++) {
     yield singleFault(context, round[turn % round.length]!, 1);
