@@ -4,7 +4,9 @@ import { quantilesOf, sumOf } from '../base/numbers.ts';
 import { TimeList } from '../base/time-list.ts';
 import type { Operation } from '../history/operation.ts';
 import { type CallOutcome, isServed } from '../history/operation-traits.ts';
+import { minFailures } from './health/liveness.ts';
 import { longWaitNs, type RequestTimes } from './health/outages.ts';
+import { isSingledOut, type Streak, Streaks } from './health/streaks.ts';
 import type { HistoryStats, OutcomeCounts } from './verdict.ts';
 
 /**
@@ -18,6 +20,9 @@ export interface BegunCall {
   readonly invocation: Operation;
   /** See `OperationTraits.local`. */
   readonly isLocal: boolean;
+  readonly keys: readonly string[];
+  /** The groups that hold those keys, if that is known. */
+  readonly groups: readonly string[];
   readonly phase: Phase;
   /** The kinds of the active faults. A kind may appear more than once. */
   readonly faults: readonly string[];
@@ -48,6 +53,7 @@ export class CallStats {
     served: new TimeList(),
     unserved: new TimeList(),
     unservedByNode: new Map(),
+    partialGaps: [],
   };
   /** The first and the last timestamp of the history, or null if it has none. */
   span: { readonly fromNs: number; toNs: number } | null = null;
@@ -56,6 +62,11 @@ export class CallStats {
   #load: { readonly fromNs: number; toNs: number; ok: number } | null = null;
   readonly #duringFaults = new Map<string, { ok: number; all: number }>();
   readonly #latenciesNs = new TimeList();
+  readonly #keyStreaks = new Streaks((streak) => this.#addGap(streak, isSingledOut(streak)));
+  /** One or two failures may have gone to a faulted node, while the group worked. */
+  readonly #groupStreaks = new Streaks((streak) =>
+    this.#addGap(streak, streak.failures === 0 || streak.failures >= minFailures),
+  );
 
   addTime({ process, type }: Operation, timeNs: number, phase: Phase): void {
     this.span ??= { fromNs: timeNs, toNs: timeNs };
@@ -85,7 +96,19 @@ export class CallStats {
     }
     if (end !== null) {
       this.completed++;
-      this.#measure(call.invocation, end, testsCluster);
+      this.#measure(call, end, testsCluster);
+    }
+  }
+
+  /** Call it once, after the last call. */
+  finish(): void {
+    this.#keyStreaks.finish();
+    this.#groupStreaks.finish();
+  }
+
+  #addGap({ beginNs, endNs }: Streak, isUnserved: boolean): void {
+    if (isUnserved && endNs - beginNs >= longWaitNs) {
+      this.requests.partialGaps.push({ beginNs, endNs });
     }
   }
 
@@ -103,7 +126,11 @@ export class CallStats {
     }
   }
 
-  #measure(invocation: Operation, { completion, outcome, phase }: CallEnd, testsCluster: boolean): void {
+  #measure(
+    { invocation, keys, groups }: BegunCall,
+    { completion, outcome, phase }: CallEnd,
+    testsCluster: boolean,
+  ): void {
     const beginNs = invocation.time;
     const endNs = completion.time;
     if (beginNs === undefined || endNs === undefined) {
@@ -121,6 +148,9 @@ export class CallStats {
     if (isServed(outcome)) {
       this.requests.served.push(endNs);
     }
+
+    this.#keyStreaks.add(keys, { beginNs, endNs }, isServed(outcome));
+    this.#groupStreaks.add(groups, { beginNs, endNs }, isServed(outcome));
 
     const isInVain = !isServed(outcome) || endNs - beginNs >= longWaitNs;
     if (isInVain) {

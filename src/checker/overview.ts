@@ -5,6 +5,7 @@
 import { TimeList } from '../base/time-list.ts';
 import { isEvent, isEventEnd } from '../history/events.ts';
 import { faultEventOf } from '../history/fault-events.ts';
+import { GroupTable } from '../history/group-table.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
 import { importedTraits, TraitTable } from '../history/operation-traits.ts';
 import { type BegunCall, CallStats, type Phase } from './call-stats.ts';
@@ -42,6 +43,7 @@ export class OverviewBuilder {
     calls: new CallStats(),
   };
   readonly #pending = new PendingInvocations<BegunCall>();
+  readonly #groups = new GroupTable();
   #traits = importedTraits;
   #phase: Phase = 'load';
   /** The kind of each fault that is injected, and whose healing has not begun. */
@@ -71,6 +73,7 @@ export class OverviewBuilder {
     for (const call of this.#pending.values()) {
       this.#abandon(call);
     }
+    this.#overview.calls.finish();
     return this.#overview;
   }
 
@@ -79,6 +82,8 @@ export class OverviewBuilder {
     this.#trackFaults(operation);
     if (isEventEnd(operation, 'operation-traits')) {
       this.#traits = TraitTable.fromEventValue(operation.value);
+    } else if (isEventEnd(operation, 'group')) {
+      this.#groups.apply(operation.value);
     } else if (isEvent(operation, 'recovery') && this.#phase === 'load') {
       this.#phase = 'recovery';
     } else if (isEvent(operation, 'closing') || isEvent(operation, 'final-restart')) {
@@ -103,7 +108,10 @@ export class OverviewBuilder {
   }
 
   #begin(invocation: Operation): BegunCall {
-    return { invocation, isLocal: this.#traits.isLocal(invocation), phase: this.#phase, faults: this.#activeFaults };
+    const isLocal = this.#traits.isLocal(invocation);
+    const keys = [...new Set(this.#traits.keysOf(invocation))];
+    const groups = this.#groups.holdersOfAll(keys);
+    return { invocation, isLocal, keys, groups, phase: this.#phase, faults: this.#activeFaults };
   }
 
   #abandon(call: BegunCall | undefined): void {

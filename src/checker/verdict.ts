@@ -165,8 +165,8 @@ export interface FaultRecord {
   /** Number of nodes that served clients. */
   readonly nodeCount?: number | undefined;
   /**
-   * Of the periods in which clients were busy and got no result, the length of the longest that
-   * overlaps the fault. Absent if the history does not show one.
+   * Of the periods in which clients were busy and got no result, at all or for one key or group,
+   * the length of the longest that overlaps the fault. Absent if the history does not show one.
    */
   readonly longestPauseNs?: number;
   /** Observations that prove the fault took effect, one sentence each. */

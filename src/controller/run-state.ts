@@ -23,22 +23,24 @@ import { clientBugCode, detectClientBug, WorkingOperations } from '../workload/c
 import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
 import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
-import { clientOpener } from '../workload/workloads.ts';
+import { clientOpener, namesClientKeys } from '../workload/workloads.ts';
 import { simulatedTraceCheck } from './check/check-traces.ts';
 import { Bursts } from './clients/bursts.ts';
 import { Clients, type ClientsDeps } from './clients/clients.ts';
 import { CallMonitor } from './monitors/call-monitor.ts';
 import { CrashMonitor } from './monitors/crash-monitor.ts';
 import { FaultMonitor } from './monitors/fault-monitor.ts';
+import { GroupRecorder } from './monitors/group-recorder.ts';
 import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
 import { MemberMonitor } from './monitors/member-monitor.ts';
 import { ReplicaMonitor } from './monitors/replica-monitor.ts';
 import { SuccessMonitor } from './monitors/success-monitor.ts';
+import { UnservedKey } from './monitors/unserved-key.ts';
 import { RecentWrites } from './monitors/write-monitor.ts';
 import type { ClockOffsets, RunContext, RunStart } from './run-context.ts';
 import { type Ending, fullEnding } from './shrunk-run.ts';
 import { workloadOf } from './spec/definitions.ts';
-import type { RunSpec } from './spec/run-spec.ts';
+import { failoverMsOf, type RunSpec } from './spec/run-spec.ts';
 
 export class Run {
   readonly context: RunContext;
@@ -69,6 +71,7 @@ export class Run {
   /** Checks that the nodes report the same digest of their state at the same log index. */
   readonly replicas: ReplicaMonitor;
   readonly members: MemberMonitor;
+  readonly groupRecorder: GroupRecorder;
   readonly faults = new FaultMonitor();
   readonly writes: RecentWrites;
   /** The keys on which an operation failed in the closing phase. The workload keeps using them. */
@@ -91,6 +94,7 @@ export class Run {
   readonly #working = new WorkingOperations();
   /** The client that was last opened for each node. */
   readonly #openedClients = new Map<string, object>();
+  readonly #unserved: UnservedKey;
   #hasWorkloadFailed = false;
   #rejectWorkload: (error: ChaosError) => void = () => {};
   readonly #cleanups: (() => Promise<void>)[] = [];
@@ -118,7 +122,9 @@ export class Run {
       onViolation: (violation) => recordEvent(this.record, 'broken-rule', violation, { rule: violation.rule }),
     });
     this.writes = new RecentWrites(this.calls, servingNodes(cluster), options.recoveryTimeoutMs);
-    this.calls.observers.push(this.writes, this.successes);
+    this.#unserved = new UnservedKey(failoverMsOf(options));
+    this.calls.observers.push(this.writes, this.successes, this.#unserved);
+    this.groupRecorder = new GroupRecorder(cluster.groups, this.record, (error) => this.#failWorkload(error));
 
     this.workloadFailure = cluster.clock.promise<never>((_, reject) => {
       this.#rejectWorkload = reject;
@@ -185,6 +191,9 @@ export class Run {
       return;
     }
 
+    if (operation.type === 'invoke' && operation.process !== 'nemesis' && namesClientKeys(this.workloadDefinition)) {
+      this.groupRecorder.use(this.traits.keysOf(operation));
+    }
     this.faults.observe(operation);
     this.calls.observe(operation);
     this.context.record(operation);
@@ -234,7 +243,7 @@ export class Run {
       random,
       options: { ...workloadDefinition.options, ...options.workload.options },
       optionalGuarantees: options.system.optionalGuarantees,
-      isKeyFailing: (key: string) => this.failingKeys.has(key),
+      isKeyFailing: (key: string) => this.failingKeys.has(key) || key === this.#unserved.key,
       clientLacks: (method: string) =>
         [...this.#openedClients.values()].some((client) => Reflect.get(client, method) === undefined),
     };

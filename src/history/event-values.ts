@@ -120,6 +120,11 @@ export const group = v.object({
   /** How many members must be healthy for the group to work. */
   quorum: v.number(),
   isCoordinator: v.optional(v.literal(true)),
+  /** Set if the group says which keys it holds. Otherwise any key may need it. */
+  claimsKeys: v.optional(v.literal(true)),
+  /** The keys that it holds from now on, or no longer. A key is listed only when it is used. */
+  gained: v.optional(strings),
+  lost: v.optional(strings),
 });
 export type GroupValue = ValueOf<typeof group>;
 

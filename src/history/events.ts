@@ -134,6 +134,7 @@ export function precedesFinalReads(operation: NewOperation): boolean {
 
 /** The events that recur throughout a run, and say nothing about its data. */
 const routineEvents: readonly EventName[] = [
+  'group',
   'node-role',
   'reaction',
   'commit-indexes',

@@ -246,7 +246,7 @@ export interface SystemDefinition<Options extends string = string> {
   /**
    * The maximum time for a healthy majority to resume serving clients after a fault, in
    * milliseconds. A run that exceeds it is invalid. Defaults to 15,000, except that a service with
-   * a `program` has no limit by default.
+   * a `program` and no coordinator has no limit by default. It holds for each key and group too.
    */
   readonly failoverMs?: number;
   /**

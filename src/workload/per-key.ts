@@ -35,7 +35,7 @@ export function perKey(
   // The keys that were active during the last final reads, and that `probe` must retire.
   let finalKeys: readonly string[] = [];
   // The callback says when to *retire* a key, which means to replace it with a new one. A key whose
-  // operations fail in the closing phase is kept, or a new key would hide that it stays broken.
+  // operations fail is kept, or a new key would hide that it stays broken.
   const keys = new Keys(
     context,
     activeKeys,

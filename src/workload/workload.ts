@@ -119,8 +119,8 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
   /** The values of the workload's options, including defaults. */
   readonly options: WorkloadOptions;
   /**
-   * Whether an operation on a key has failed in the closing phase. A workload that regularly
-   * moves on to fresh keys should keep using such a key, to reveal whether it stays broken.
+   * Whether a key keeps failing while others are served, or has failed in the closing phase. A
+   * workload that moves on to fresh keys should keep using it, to reveal whether it stays broken.
    */
   readonly isKeyFailing?: (key: string) => boolean;
   /**

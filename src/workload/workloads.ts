@@ -111,3 +111,11 @@ export function clientOpener(
 ): ClientFactory<object> | undefined {
   return system.clients[client];
 }
+
+/**
+ * Whether the keys in a workload's history are those that its clients get. The key of `requests`
+ * and `long-fork` names a set of those, which may be spread over all shards.
+ */
+export function namesClientKeys(workload: Workload): boolean {
+  return workload !== requests && workload !== longFork;
+}

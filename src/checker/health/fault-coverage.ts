@@ -10,7 +10,7 @@ import type { Operation } from '../../history/operation.ts';
 import { type FaultRecord, toWarnings, type Warning } from '../verdict.ts';
 import { actionWarnings } from './actions.ts';
 import { finalRestartIndex } from './final-restart.ts';
-import { affectedNodes } from './timeline.ts';
+import { affectedNodes } from './quorums.ts';
 
 /** The longest pause between two polls of a node's role, and how long a poll may take. */
 export const rolePollMs = 500;

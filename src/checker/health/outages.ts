@@ -19,7 +19,8 @@ import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
 import { grace, indexFaults, type Period as Span } from './excuses.ts';
 import type { Request } from './failed-requests.ts';
 import { mayHaveEffect } from './faults.ts';
-import { affectedNodes, preserveQuorum } from './timeline.ts';
+import { affectedNodes, preserveQuorum } from './quorums.ts';
+import { indexPeriods } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
 export interface RequestTimes {
@@ -34,6 +35,8 @@ export interface RequestTimes {
    * undefined for requests that name no node.
    */
   readonly unservedByNode: Map<string | undefined, { readonly began: TimeList; readonly ended: TimeList }>;
+  /** The long periods in which one key or group was asked for, but not served. */
+  readonly partialGaps: Span[];
 }
 
 const minOutageNs = 1e9;
@@ -225,8 +228,8 @@ function longGaps(busy: readonly Span[], servedNs: Float64Array, longGapNs: numb
 }
 
 /**
- * Adds to each fault the longest gap between served requests during it. This shows how long a
- * failover took, even if it was too short to count as an outage.
+ * Adds to each fault the longest gap between served requests during it, of all or of the worst key
+ * or group. This shows how long a failover took, even if it was too short to count as an outage.
  */
 export function withPauses(
   faults: readonly FaultRecord[],
@@ -235,6 +238,7 @@ export function withPauses(
 ): FaultRecord[] {
   const servedNs = requests.served.sort();
   const busy = new IntervalIndex(busyPeriods(requests, maxIdleNs, pauses), ({ beginNs, endNs }) => [beginNs, endNs]);
+  const partial = indexPeriods(requests.partialGaps);
   return faults.map((fault) => {
     const gapsNs = busy.overlapping(fault.startTime, endOf(fault)).flatMap((period) => {
       // The results during the fault, plus the last one before it and the first one after it.
@@ -243,6 +247,9 @@ export function withPauses(
       const around = servedNs.subarray(lastBefore, firstAfter + 1);
       return around.length < 2 ? [] : longestGapNs(around, period);
     });
+    for (const { beginNs, endNs } of partial.overlapping(fault.startTime, endOf(fault))) {
+      gapsNs.push(endNs - beginNs);
+    }
     return gapsNs.length === 0 ? fault : { ...fault, longestPauseNs: gapsNs.reduce((a, b) => Math.max(a, b)) };
   });
 }

@@ -1,20 +1,31 @@
 // The rule of liveness (`liveness.ts`) during faults. Each healthy window is searched for a long
 // gap between responses. A gap alone proves nothing, because clients may have been idle: several
-// attempts must also have failed in it.
+// attempts must also have failed in it. `outage-search.ts` finds such gaps, also those of one key
+// or group, and this file decides what they prove.
 
 import { formatElapsed, formatList, plural } from '../../base/format.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
+import { GroupTable } from '../../history/group-table.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
-import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
+import { isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
-import type { Period } from './excuses.ts';
+import { indexFaults, noticedFaults, type Period } from './excuses.ts';
 import { describeRole } from './fault-coverage.ts';
 import { electionsPerFailover, minFailures } from './liveness.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
+import { type Attempt, isFaulted, type Outage, outagesIn, type SearchedWindow } from './outage-search.ts';
 import { describeSlowness, slownessTest } from './slow-operations.ts';
-import { type HealthyWindow, healthyWindows, indexPeriods, loadPauses, withoutPeriods } from './timeline.ts';
+import {
+  type HealthyWindow,
+  healthyWindows,
+  indexPeriods,
+  loadPauses,
+  owedWindows,
+  withoutPeriods,
+} from './timeline.ts';
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a
@@ -24,42 +35,20 @@ export const defaultMaxOutageMs = electionsPerFailover * 600;
 
 const maxCitedFailures = 10;
 
-/**
- * A client operation that counts as evidence for or against progress. Operations that a node can
- * serve without contacting other nodes do not count.
- */
-interface Attempt {
-  readonly invocation: Operation;
-  readonly isWrite: boolean;
-  readonly beginNs: number;
-  /** The completion time, or Infinity if the operation never completed. */
-  readonly endNs: number;
-  /**
-   * `declined` is a normal refusal, such as a failed compare-and-set. `failed` covers other errors
-   * and timeouts, and `unsent` means that the harness could not send the operation.
-   */
-  readonly outcome: CallOutcome;
-  readonly error: Operation['error'];
-  /**
-   * The last node that the client contacted, if the operation completed with `info`. A healthy node
-   * may have redirected the client to a faulted one, and a timeout there is no evidence of an
-   * outage.
-   */
-  readonly hungAt: string | undefined;
-}
-
 /** Returns the attempts that overlap a period. */
 type AttemptsIn = (period: Period) => Attempt[];
 
 /**
  * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports
- * `no-progress` if one kind of operation goes unanswered for longer than `maxOutageMs`. Throughout
- * that time, the set of active faults must have been unchanged, a majority must have been healthy,
- * and clients must have been sending requests to that majority.
+ * `no-progress` if one kind of operation goes unanswered for longer than `maxOutageMs`, on all
+ * keys, on those of one group or on one key. Throughout that time, the set of active faults must
+ * have been unchanged, the groups that those keys may need must have had their quorums, and clients
+ * must have been sending requests to healthy nodes.
  *
  * Time lost to an overloaded machine or to the backoff from it is not counted, nor are unsent
  * operations. If an outage exceeds the limit only when they are counted, the verdict is `unknown`.
- * So it is if the leader had slow links, or the operation may be slow by design. A restarted node
+ * So it is if the leader had slow links, the operation may be slow by design, or a faulted node may
+ * have left its key locked. A restarted node
  * may take `startMs` to respond before it counts as healthy. With `hasLinearizableReads`, reads are
  * owed even while clients send no writes.
  */
@@ -72,20 +61,24 @@ export function checkProgress(
   const maxOutageNs = maxOutageMs * 1e6;
   const withUnsent = attemptsUnderLoad(history, maxOutageNs);
   const attempts = withUnsent.filter(({ outcome }) => outcome !== 'unsent');
-  const healthy = healthyWindows(history, maxOutageNs, startMs * 1e6);
+  const healthy = owedWindows(history, maxOutageNs, startMs * 1e6);
   const pauses = loadPauses(history);
   const windows = withoutPeriods(healthy, pauses).filter(({ beginNs, endNs }) => endNs - beginNs >= maxOutageNs);
   const byTime = indexPeriods(withUnsent);
   const allIn: AttemptsIn = ({ beginNs, endNs }) => byTime.overlapping(beginNs, endNs);
   const sentIn: AttemptsIn = (period) => allIn(period).filter(({ outcome }) => outcome !== 'unsent');
-  const stats = progressStats(attempts, windows, sentIn);
+  const stats = progressStats(
+    attempts,
+    windows.filter(({ lostShards }) => lostShards.length === 0),
+    sentIn,
+  );
 
   const searched: readonly SearchedWindow[] = [
     ...windows,
     ...(hasLinearizableReads ? pauses.flatMap((pause) => readOnlyWindows(pause, healthy, sentIn(pause))) : []),
   ];
   const findOutages = (countedIn: AttemptsIn, load?: MachineLoad, counts = (_: Outage) => true): Outage[] =>
-    searched.flatMap((window) => outagesIn(window, countedIn(window), maxOutageNs, load).find(counts) ?? []);
+    searched.flatMap((window) => oneForEachGroup(outagesIn(window, countedIn(window), maxOutageNs, load), counts));
 
   // Most histories have no outage, and need not be read once more.
   let mayBeSlow: ReturnType<typeof slownessTest> | undefined;
@@ -94,25 +87,34 @@ export function checkProgress(
     const otherFailures = denied.filter(({ error }) => error !== undefined && error.code !== 'timeout');
     return mayBeSlow(f, beginNs) && otherFailures.length < minFailures;
   };
-  const isProven = (outage: Outage): boolean => !isOnlyLate(outage) && !hasSlowLeader(outage, history, maxOutageNs);
+  let lockTest: ReturnType<typeof orphanedLockTest> | undefined;
+  const mayBeLocked = (outage: Outage): boolean => {
+    lockTest ??= orphanedLockTest(history, attempts);
+    return lockTest(outage);
+  };
+  const isProven = (outage: Outage): boolean =>
+    !isOnlyLate(outage) && !mayBeLocked(outage) && !hasSlowLeader(outage, history, maxOutageNs);
 
   const findings = new AnomalyCollector();
-  for (const outage of findOutages(sentIn, machine, isProven)) {
+  const proven = findOutages(sentIn, machine, isProven);
+  for (const outage of proven) {
     findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
   if (findings.total > 0) {
-    const reason = `no progress in ${findings.total} of ${plural(searched.length, 'window')} with a healthy majority`;
+    const count = new Set(proven.map(({ window }) => window)).size;
+    const reason = `no progress in ${count} of ${plural(searched.length, 'window')} with a healthy majority`;
     return { valid: false, reason, ...findings.result(), stats };
   }
 
-  // Look for outages again, first of slow operations or under a slowed leader, then counting the
-  // time lost to machine overload, and then also the operations that were never sent. An outage
+  // Look for outages again, first of slow operations, locked keys or a slowed leader, then counting
+  // the time lost to machine overload, and then also the operations that were never sent. An outage
   // that appears only now may be the fault of the harness or its machine, so the verdict is unknown
   // rather than false.
   const excused = ([outage]: readonly Outage[], excuse: string) => outage && `${describeOutage(outage)}, but ${excuse}`;
   const late = findOutages(sentIn, machine, isOnlyLate);
   const doubt =
     excused(late, describeSlowness(late.map(({ f }) => f))) ??
+    excused(findOutages(sentIn, machine, mayBeLocked), 'a write at a faulted node may have left the key locked') ??
     excused(findOutages(sentIn, machine), 'the leader had slow links, and Raft need not replace such a leader') ??
     excused(findOutages(sentIn), 'an overloaded host may be the cause') ??
     excused(findOutages(allIn), 'some operations were never sent, since no client was connected') ??
@@ -124,9 +126,58 @@ export function checkProgress(
   return { ...verdictWithoutOutage(history, attempts, sentIn, stats), ...findings.result(), stats };
 }
 
-interface SearchedWindow extends HealthyWindow {
-  /** Set if the harness held back all writes. */
-  readonly isReadOnly?: true;
+/**
+ * Returns the first outage that counts if it is one of the whole cluster, and otherwise the first
+ * of each group. Keys of unknown groups count as one group.
+ */
+function oneForEachGroup(outages: readonly Outage[], counts: (outage: Outage) => boolean): Outage[] {
+  const whole = outages.find((outage) => outage.part === undefined && counts(outage));
+  const ofParts = outages.filter(({ part }) => part !== undefined);
+  return whole ? [whole] : [...Map.groupBy(ofParts, groupOf).values()].flatMap((alike) => alike.find(counts) ?? []);
+}
+
+/** The groups that all denied attempts are known to have needed. */
+function groupsOf({ denied }: Outage): string[] {
+  return denied[0]!.groups.filter((group) => denied.every(({ groups }) => groups.includes(group)));
+}
+
+function groupOf(outage: Outage): string | undefined {
+  const groups = groupsOf(outage);
+  return groups.length === 1 ? groups[0] : undefined;
+}
+
+/**
+ * Returns a test of whether the outage of a key may be a wait for a lock, as on a database's row.
+ * It must consist of timeouts at healthy nodes. And a fault must have caught a write of that key in
+ * flight at its node, after which no other write was served.
+ */
+function orphanedLockTest(history: readonly Operation[], attempts: readonly Attempt[]): (outage: Outage) => boolean {
+  const faults = indexFaults(noticedFaults(history));
+  const writes = new Map<string, Attempt[]>();
+  for (const attempt of attempts.filter(({ isWrite }) => isWrite)) {
+    for (const key of attempt.keys) {
+      writes.getOrInsert(key, []).push(attempt);
+    }
+  }
+  // A node that is merely slow goes on taking locks during the fault.
+  const wasCaught = ({ invocation: { node = '' }, beginNs, endNs }: Attempt): boolean =>
+    faults.overlapping(beginNs, endNs).some((fault) => {
+      const isSlow = nodesWith(fault, 'degraded', 'slow-disk').includes(node);
+      return isSlow || (fault.hit?.includes(node) && beginNs <= (fault.injectedTime ?? Infinity));
+    });
+
+  return ({ window, part, beginNs, denied }) => {
+    const others = denied.filter(
+      ({ error, hungAt }) => (error && error.code !== 'timeout') || isFaulted(window, hungAt),
+    );
+    if (part?.kind !== 'keys' || others.length >= minFailures) {
+      return false;
+    }
+    const earlier = (writes.get(part.name) ?? []).filter((write) => write.beginNs <= beginNs);
+    const isDone = (write: Attempt) => isServed(write.outcome) && write.endNs <= beginNs;
+    const lastWriteNs = earlier.findLast(isDone)?.beginNs ?? 0;
+    return earlier.some((write) => !isDone(write) && write.endNs >= lastWriteNs && wasCaught(write));
+  };
 }
 
 /** Returns the healthy parts of the time for which clients went on reading during a pause. */
@@ -223,17 +274,21 @@ function countServed(window: HealthyWindow, attempts: readonly Attempt[]): numbe
   return requests.every(({ invocation }) => kinds.has(invocation.f)) ? answered.length : 0;
 }
 
-function isFaulted({ hit }: HealthyWindow, node: string | undefined): boolean {
-  return node !== undefined && hit.has(node);
-}
-
 /** Returns the attempts that clients made before the run's recovery phase began. */
 function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): Attempt[] {
   const recovery = history.find((operation) => isEvent(operation, 'recovery'));
   const traits = traitsOf(history);
+  const changes = eventsOf(history, 'group').reverse();
+  const groups = new GroupTable();
+  const groupsAt = ({ index }: Operation): GroupTable => {
+    while ((changes.at(-1)?.index ?? Infinity) < index) {
+      groups.apply(changes.pop()!.value);
+    }
+    return groups;
+  };
   const attempts = clientPairs(recovery === undefined ? history : history.slice(0, recovery.index))
     .filter(({ invocation }) => !traits.isLocal(invocation))
-    .map((pair) => toAttempt(pair, traits));
+    .map((pair) => toAttempt(pair, traits, groupsAt(pair.invocation)));
   return withoutWaits(attempts, traits, maxOutageNs);
 }
 
@@ -273,90 +328,19 @@ function withoutWaits(attempts: readonly Attempt[], traits: TraitTable, maxOutag
   });
 }
 
-function toAttempt({ invocation, completion }: Pair, traits: TraitTable): Attempt {
+function toAttempt({ invocation, completion }: Pair, traits: TraitTable, table: GroupTable): Attempt {
   const outcome = completion === null ? 'failed' : traits.outcomeOf(completion);
   const beginNs = invocation.time ?? 0;
   const endNs = completion?.time ?? Number.POSITIVE_INFINITY;
   const hungAt = completion?.type === 'info' ? completion.node : undefined;
   const isWrite = traits.isClusterWrite(invocation);
-  return { invocation, isWrite, beginNs, endNs, outcome, error: completion?.error, hungAt };
+  const keys = [...new Set(traits.keysOf(invocation))];
+  const groups = table.holdersOfAll(keys);
+  return { invocation, isWrite, keys, groups, beginNs, endNs, outcome, error: completion?.error, hungAt };
 }
 
 function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt): boolean {
   return isServed(outcome) && beginNs > window.beginNs && endNs < window.endNs;
-}
-
-interface Outage extends Period {
-  readonly window: SearchedWindow;
-  /** The name of the operation that kept failing. */
-  readonly f: string;
-  /** The attempts that healthy nodes did not serve during the outage. */
-  readonly denied: readonly Attempt[];
-}
-
-/**
- * Returns the periods in a window during which one kind of operation went unanswered for more than
- * `maxOutageNs`, the longest first. Omits those in which too few operations were attempted.
- */
-function outagesIn(
-  window: SearchedWindow,
-  attempts: readonly Attempt[],
-  maxOutageNs: number,
-  machine?: MachineLoad,
-): Outage[] {
-  const within = attempts.filter(({ beginNs, endNs }) => beginNs < window.endNs && endNs > window.beginNs);
-  const reachedHealthyNode = ({ invocation, hungAt }: Attempt): boolean =>
-    !isFaulted(window, invocation.node) && !isFaulted(window, hungAt);
-  const usableNs = ({ beginNs, endNs }: Period) => endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0);
-  const isTooLong = (gap: Period): boolean =>
-    usableNs(gap) > maxOutageNs &&
-    withoutPeriods([gap], machine?.backoffs() ?? []).reduce((sum, part) => sum + usableNs(part), 0) > maxOutageNs;
-
-  const outages: Outage[] = [];
-  for (const [f, ofKind] of Map.groupBy(within, ({ invocation }) => invocation.f)) {
-    const byTime = indexPeriods(ofKind);
-    for (const gap of gapsBetweenResponses(window, ofKind).filter(isTooLong)) {
-      const denied = byTime
-        .overlapping(gap.beginNs, gap.endNs)
-        .filter((attempt) => reachedHealthyNode(attempt) && isOutageEvidence(attempt, gap, maxOutageNs));
-      if (denied.length >= minFailures) {
-        outages.push({ window, f, ...gap, denied });
-      }
-    }
-  }
-
-  const lengthNs = (outage: Outage): number => outage.endNs - outage.beginNs;
-  return outages.toSorted((a, b) => lengthNs(b) - lengthNs(a));
-}
-
-/**
- * Returns the gaps between consecutive responses in a window. The first gap starts at the beginning
- * of the window, and the last gap extends to its end.
- */
-function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[]): Period[] {
-  const responseTimes = attempts
-    .filter(({ outcome, endNs }) => isServed(outcome) && endNs < window.endNs)
-    .map(({ endNs }) => endNs)
-    .sort((a, b) => a - b);
-  const limits = [window.beginNs, ...responseTimes, window.endNs];
-  return limits.slice(1).map((endNs, index) => ({ beginNs: limits[index]!, endNs }));
-}
-
-/**
- * Whether an operation is evidence of an outage. `gap` is a period in which no operation of this
- * kind was answered, and the operation must have been invoked during it. One of the following must
- * also hold:
- * - The operation failed within the gap, at least `maxOutageNs` after the gap began.
- * - The gap lasted at least `maxOutageNs`, and when it ended, the operation had been waiting for
- *   longer than one election timeout.
- */
-function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Period, maxOutageNs: number): boolean {
-  if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) {
-    return false;
-  }
-  const outlastsGap = endNs > gap.endNs;
-  const electionTimeoutNs = maxOutageNs / electionsPerFailover;
-  return outlastsGap ? gap.endNs - beginNs > electionTimeoutNs : !isServed(outcome);
 }
 
 /**
@@ -366,13 +350,21 @@ function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Period, max
  */
 function hasSlowLeader(outage: Outage, history: readonly Operation[], maxOutageNs: number): boolean {
   const reports = eventsOf(history, 'node-role');
+  const group = groupOf(outage);
+  const otherShards = eventsOf(history, 'group').flatMap(({ value }) =>
+    group !== undefined && value.claimsKeys && value.name !== group ? value.name : [],
+  );
   const effects = outage.window.faults.flatMap((fault) => fault.effects ?? []);
   const slowed = effects.flatMap((effect) => (effect.kind === 'degraded' && effect.isSlow ? effect.nodes : []));
-  const elections = reports.filter(({ value }) => value.role === 'leader' && slowed.includes(value.node));
+  const elections = reports.filter(
+    ({ value }) => value.role === 'leader' && slowed.includes(value.node) && !otherShards.includes(value.group ?? ''),
+  );
   const leaderships = elections.map(({ index, time: beginNs = 0, value: leader }) => {
     const deposes = ({ node, role, term }: NodeRole) =>
       node === leader.node || (role === 'leader' && term === leader.term) || (term ?? 0) > (leader.term ?? 0);
-    const end = reports.find((report) => report.index > index && deposes(report.value));
+    const end = reports.find(
+      (report) => report.index > index && report.value.group === leader.group && deposes(report.value),
+    );
     return { beginNs, endNs: end?.time ?? Number.POSITIVE_INFINITY };
   });
   return withoutPeriods([outage], leaderships).every(({ beginNs, endNs }) => endNs - beginNs <= maxOutageNs);
@@ -381,13 +373,23 @@ function hasSlowLeader(outage: Outage, history: readonly Operation[], maxOutageN
 const withoutWrites =
   ' Clients sent no writes in that time. A new leader must serve linearizable reads without them, as by committing a no-op entry.';
 
+const withoutHolder =
+  ' If only some nodes hold this key, let `status` report them as one of its `groups`, with `holds`.';
+
 function toAnomaly(outage: Outage, history: readonly Operation[]) {
-  const { f, beginNs, endNs, denied } = outage;
+  const { window, f, part, beginNs, endNs, denied } = outage;
+  const group = groupOf(outage);
+  const key = part?.kind === 'keys' ? part.name : undefined;
+  const notes = [
+    window.isReadOnly && withoutWrites,
+    key !== undefined && groupsOf(outage).length === 0 && withoutHolder,
+    describeLastReports(history, endNs, group),
+  ];
   return {
-    sentence: `${describeOutage(outage)}.${outage.window.isReadOnly ? withoutWrites : ''}${describeLastReports(history, endNs)}`,
+    sentence: `${describeOutage(outage)}.${notes.filter(Boolean).join('')}`,
     operations: denied.slice(0, maxCitedFailures).map(({ invocation }) => invocation.index),
     nodes: nodesOf(denied),
-    details: { f, beginNs, endNs, denied: denied.length },
+    details: { f, beginNs, endNs, denied: denied.length, ...(key && { key }), ...(group && { group }) },
   };
 }
 
@@ -395,13 +397,20 @@ function nodesOf(attempts: readonly Attempt[]): string[] {
   return [...new Set(attempts.flatMap(({ invocation }) => invocation.node ?? []))].sort();
 }
 
-function describeOutage({ window: { faults }, f, beginNs, endNs, denied }: Outage): string {
+function describeOutage(outage: Outage): string {
+  const { window, f, part, beginNs, endNs, denied } = outage;
+  const { faults } = window;
+  const groups = groupsOf(outage);
+  const ofKey = part?.kind === 'keys' ? ` on the key ${part.name}` : '';
+  const scope =
+    ofKey + (groups.length === 0 ? '' : ` in the ${groups.length === 1 ? 'shard' : 'shards'} ${formatList(groups)}`);
+  const spared = groups.length === 0 ? 'a majority healthy' : 'a quorum of its members healthy';
   const activeFaults = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
   const faultContext =
-    faults.length === 0 ? 'while no fault was active' : `while ${formatList(activeFaults)} left a majority healthy`;
+    faults.length === 0 ? 'while no fault was active' : `while ${formatList(activeFaults)} left ${spared}`;
   const period = `${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}`;
   const failures = `${plural(denied.length, 'operation')} at ${formatList(nodesOf(denied))} ${describeFates(denied)}`;
-  return `No ${f} succeeded for ${period}, ${faultContext}: ${failures}`;
+  return `No ${f}${scope} succeeded for ${period}, ${faultContext}: ${failures}`;
 }
 
 /** Says how the operations of an outage ended. Some may have got a response after the outage. */
@@ -414,11 +423,13 @@ function describeFates(attempts: readonly Attempt[]): string {
 }
 
 /**
- * Quotes the last change in each node's status before `endNs`. Returns an empty string for a system
- * without terms.
+ * Quotes the last change in each node's status in a group before `endNs`. Returns an empty string
+ * for a system without terms.
  */
-function describeLastReports(history: readonly Operation[], endNs: number): string {
-  const reports = eventsOf(history, 'node-role').filter(({ time = 0 }) => time <= endNs);
+function describeLastReports(history: readonly Operation[], endNs: number, group: string | undefined): string {
+  const reports = eventsOf(history, 'node-role').filter(
+    ({ time = 0, value }) => time <= endNs && value.group === group,
+  );
   // A later report of a node replaces its earlier one in the map.
   const last = [...new Map(reports.map((report) => [report.value.node, report])).values()];
   const parts = last

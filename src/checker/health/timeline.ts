@@ -8,6 +8,9 @@
 //   kill n1        [---------------]
 //   pause n2               [---------------]
 //   healthy    yes |  yes  |  no   |  yes  | yes
+//
+// With groups, each needs its own quorum (`quorums.ts`). If only some shards lack theirs, the
+// others still owe service, in a *partial* window.
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
@@ -16,6 +19,7 @@ import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { excusingFaults, indexFaults, type Period } from './excuses.ts';
+import { affectedNodes, GroupLayouts } from './quorums.ts';
 
 export function overlap(a: Period, b: Period): boolean {
   return a.beginNs <= b.endNs && b.beginNs <= a.endNs;
@@ -68,6 +72,8 @@ export interface HealthyWindow extends Period {
   readonly faults: readonly FaultRecord[];
   /** The nodes affected by the active faults. All other nodes are healthy. */
   readonly hit: ReadonlySet<string>;
+  /** The shards that lack their quorum. Empty unless the window is partial. */
+  readonly lostShards: readonly string[];
 }
 
 /**
@@ -77,6 +83,12 @@ export interface HealthyWindow extends Period {
  * responds, but for at most `maxStartNs`.
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
+  return owedWindows(history, minDurationNs, maxStartNs).filter(({ lostShards }) => lostShards.length === 0);
+}
+
+/** Like `healthyWindows`, but includes the partial ones. */
+export function owedWindows(history: readonly Operation[], minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
+  const layouts = new GroupLayouts(history);
   const signs = maxStartNs > 0 && signsOfLife(history);
   const faults = excusingFaults(history).flatMap((fault) => (signs ? withStartup(fault, signs, maxStartNs) : fault));
   const byTime = indexFaults(faults);
@@ -101,10 +113,9 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
     const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
     );
-    if (!isSettled || !preserveQuorum(active)) {
-      return [];
-    }
-    return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
+    return (isSettled ? layouts.owedPeriods({ beginNs: fromNs, endNs: toNs }, active) : [])
+      .filter((period) => period.endNs - period.beginNs >= minDurationNs)
+      .map((period) => ({ ...period, faults: active, hit: affectedNodes(active) }));
   });
 }
 
@@ -127,8 +138,9 @@ function withStartup(fault: FaultRecord, signs: ReturnType<typeof signsOfLife>, 
   const killsNodes = nodesWith(fault, 'down').length > 0;
   const starting = hit.filter((node) => killsNodes || isSilentAt(signs.roles.get(node) ?? [], endTime));
   const startups = starting.flatMap((node): FaultRecord[] => {
-    // Clients never contact a dependency, so it counts as started once any request succeeds.
-    const upNs = signs.contacted.has(node) ? firstTime(stopTime, signs.responses.get(node)) : servedNs;
+    // Clients never contact a dependency. Without a status, it has started once a request succeeds.
+    const isWatched = signs.contacted.has(node) || signs.roles.has(node);
+    const upNs = isWatched ? firstTime(stopTime, signs.responses.get(node)) : servedNs;
     const times = { startTime: endTime, injectedTime: endTime, stopTime: upNs, endTime: upNs };
     const startup = { ...fault, ...times, description: `${node} is starting`, hit: [node], leavesQuorum: true };
     return upNs > endTime ? [startup] : [];
@@ -184,37 +196,4 @@ export function timeUnderLoad(history: readonly Operation[]): Period {
   const last = history.find(isEndOfLoad) ?? history.at(-1);
 
   return { beginNs: first?.time ?? 0, endNs: last?.time ?? 0 };
-}
-
-/**
- * Whether a majority of nodes can make progress while all of these faults are active. Faults that
- * each leave a quorum may not leave one in combination. Together they may affect too many nodes. Or
- * a partition may leave a single node (the hub) connecting the others, and another fault may hit
- * that node.
- */
-export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
-  const hit = affectedNodes(faults);
-  const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
-  const nodeCount = faults.reduce((max, fault) => Math.max(max, fault.nodeCount ?? 0), 0);
-  if (!faults.every((fault) => fault.leavesQuorum)) {
-    return false;
-  }
-  if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) {
-    return false;
-  }
-
-  // In a partial partition, one node (the hub) may be the only link between two sides. Combined
-  // with another fault, this can block elections even though a majority is connected. For example,
-  // a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach
-  // a majority, but the nodes that have those entries will not vote for it.
-  const faultsOnNodes = faults.filter((fault) => (fault.hit ?? []).length > 0);
-  if (hubs.size > 0 && faultsOnNodes.length > 1) {
-    return false;
-  }
-  // A count of 0 means that no fault recorded the size of the cluster.
-  return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
-}
-
-export function affectedNodes(faults: readonly FaultRecord[]): Set<string> {
-  return new Set(faults.flatMap((fault) => fault.hit ?? []));
 }

@@ -24,17 +24,11 @@ import {
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
 import { failedRequests, groupErrors, requestsOf, type ServerErrors } from '../../checker/health/failed-requests.ts';
 import { atEachFinalState, finalRestartIndex } from '../../checker/health/final-restart.ts';
-import {
-  checkSettled,
-  electionsPerFailover,
-  settleWarnings,
-  waitsOf,
-  withStuckNodesUnrecovered,
-} from '../../checker/health/liveness.ts';
+import { checkSettled, settleWarnings, waitsOf, withStuckNodesUnrecovered } from '../../checker/health/liveness.ts';
 import { checkLogMatches, describeSuspicious } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { disruptionTest } from '../../checker/health/outages.ts';
-import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
+import { checkProgress } from '../../checker/health/progress.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
 import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
@@ -54,7 +48,7 @@ import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { describeUnavailable } from '../scenarios/unavailable-faults.ts';
 import { loggedErrorsOf } from '../signature.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
-import { hasLinearizableReads, type RunSpec } from '../spec/run-spec.ts';
+import { failoverMsOf, hasLinearizableReads, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
 import {
   checkEvents,
@@ -223,7 +217,8 @@ export function checkRunProgress(spec: RunSpec, history: readonly Operation[], m
   // `ready.node`. Then a node may take up to the recovery timeout to start.
   const startMs = capabilitiesOf(spec).startsInstantly && !spec.system.hasStartStep ? 0 : spec.recoveryTimeoutMs;
   const promises = { startMs, hasLinearizableReads: hasLinearizableReads(spec) };
-  return unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, promises), history);
+  const maxOutageMs = failoverMsOf(spec) ?? longerThanAnyRunMs;
+  return unlessKilledExternally(checkProgress(history, maxOutageMs, machine, promises), history);
 }
 
 /**
@@ -262,16 +257,4 @@ const longerThanAnyRunMs = 1e9;
  */
 function hasFinalChecks({ system, ending }: RunSpec): boolean {
   return system.hasFinalChecks === true && ending?.kind !== 'cut-off' && ending?.kind !== 'recovery';
-}
-
-/**
- * How long a healthy majority may go without making progress after a fault. Longer than any run if
- * the system states no limit.
- */
-function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number {
-  if (timing === null) {
-    return failoverMs ?? longerThanAnyRunMs;
-  }
-  const [, maxElectionTimeoutMs] = timing.electionTimeoutMs;
-  return failoverMs ?? Math.max(defaultMaxOutageMs, electionsPerFailover * maxElectionTimeoutMs);
 }

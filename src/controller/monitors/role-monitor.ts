@@ -4,7 +4,6 @@
 
 import { rolePollMs } from '../../checker/health/fault-coverage.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { Groups } from '../../cluster/groups.ts';
 import { minPollMs, type ReportedStatus, statusIn, wholeCluster } from '../../cluster/reports.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
@@ -56,12 +55,11 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
   const observeRole = roleRecorder(record, { recordsCommits: rules !== null });
   const rulesDueNs = new Map<string, number>();
 
-  const recordGroups = groupRecorder(cluster.groups, record);
   const roleRecorders = new Map<string, ReturnType<typeof roleRecorder>>();
 
-  recordGroups();
+  run.groupRecorder.update();
   return cluster.groups.watch(({ node, report, incarnation, sentNs, pauseMs }) => {
-    recordGroups();
+    run.groupRecorder.update();
     const names = cluster.groups.groupsOf(node);
     for (const group of names.filter((name) => name !== wholeCluster)) {
       const observe = roleRecorders.getOrInsertComputed(group, () =>
@@ -86,23 +84,6 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
     members.observe(node, status);
     observeSnapshots(node, status);
   }, roundMs);
-}
-
-/**
- * Returns a function that records each shard or coordinator that has changed since its last call.
- */
-function groupRecorder(groups: Groups, record: RecordOperation): () => void {
-  const recorded = new Map<string, string>();
-  return () => {
-    for (const name of new Set([...recorded.keys(), ...groups.all.map((group) => group.name)])) {
-      const { members, quorum, isCoordinator } = groups.get(name);
-      const value = { name, members, quorum, ...(isCoordinator && { isCoordinator }) };
-      if (name !== wholeCluster && recorded.get(name) !== JSON.stringify(value)) {
-        recorded.set(name, JSON.stringify(value));
-        recordEvent(record, 'group', value, { name });
-      }
-    }
-  };
 }
 
 /** Returns a function that turns polls into `node-role` events, unless they say nothing new. */

@@ -3,6 +3,7 @@
 
 import type { FailedRequest } from '../../checker/health/failed-requests.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { coordinatorsOf } from '../../system/dependencies.ts';
 import { checkService } from './checks/check-service.ts';
 import { mayBeTimeout } from './checks/errors.ts';
 import { checkHangs } from './checks/hangs.ts';
@@ -34,8 +35,8 @@ export const services = {
   /** The rules for systems of the kind `service`. */
   rules: {
     mayFailRequests: false,
-    // A Node.js service may rely on a single instance or database.
-    failsOver: ({ program }: SystemDefinition) => program === undefined,
+    // A Node.js service may rely on a single instance or database, unless it has a coordinator.
+    failsOver: (system: SystemDefinition) => system.program === undefined || coordinatorsOf(system).size > 0,
     // A batch might overload a service.
     closingBatchSize: 1,
     // Load does not make a correct service return an immediate 5xx response, or lose a connection.

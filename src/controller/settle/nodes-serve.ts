@@ -33,6 +33,8 @@ export async function requireWorkingClients(run: Run, deadline: Deadline): Promi
     return;
   }
 
+  // A bug in the user's code cuts the probes short.
+  await run.rethrowWorkloadFailure();
   const last = probes[index]!.at(-1)!;
   const reason = formatError(last);
   const patience = last.error?.code === 'timeout' ? ' If the operation is slow by design, raise --op-timeout.' : '';

@@ -2,6 +2,8 @@ import * as v from 'valibot';
 import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
+import { electionsPerFailover } from '../../checker/health/liveness.ts';
+import { defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { features } from '../../cluster/features.ts';
 import { type Episode, episodeSchema } from '../../history/episode.ts';
@@ -265,3 +267,12 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     ['ending'],
   ),
 );
+
+/** How long a healthy majority may go without making progress. Null if the system has no limit. */
+export function failoverMsOf({ system: { failoverMs, timing } }: RunSpec): number | null {
+  if (timing === null) {
+    return failoverMs;
+  }
+  const [, maxElectionTimeoutMs] = timing.electionTimeoutMs;
+  return failoverMs ?? Math.max(defaultMaxOutageMs, electionsPerFailover * maxElectionTimeoutMs);
+}

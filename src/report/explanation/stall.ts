@@ -4,7 +4,13 @@
 // A stall lists two kinds of nodes: `lagging` nodes served clients but lacked data, and `faulted`
 // nodes were not expected to make progress because a fault affected them.
 
-import { between, type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
+import {
+  between,
+  type HealthyWindow,
+  healthyWindows,
+  owedWindows,
+  timeUnderLoad,
+} from '../../checker/health/timeline.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { eventsOf, isEventStart, lastEvent, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -25,7 +31,7 @@ export function stallOf(
 ): Stall | undefined {
   if (kind === 'no-progress') {
     const fromNs = Number(details?.['beginNs']);
-    const window = healthyWindows(history, 0).findLast(({ beginNs }) => beginNs <= fromNs);
+    const window = owedWindows(history, 0).findLast(({ beginNs }) => beginNs <= fromNs);
     return { fromNs, untilNs: Number(details?.['endNs']), lagging: [], faulted: [...(window?.hit ?? [])] };
   }
   if (kind === 'hang') {

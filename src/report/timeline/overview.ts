@@ -6,7 +6,7 @@ import { formatDuration, truncateText } from '../../base/format.ts';
 import { grace } from '../../checker/health/excuses.ts';
 import { describeEffect, mayHaveEffect } from '../../checker/health/faults.ts';
 import { describeOutage, longWaitNs, onNodes } from '../../checker/health/outages.ts';
-import { preserveQuorum } from '../../checker/health/timeline.ts';
+import { preserveQuorum } from '../../checker/health/quorums.ts';
 import type { Outage } from '../../checker/verdict.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { Bar, Track } from '../page-data.ts';

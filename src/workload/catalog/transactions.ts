@@ -90,8 +90,8 @@ class TransactionRun implements WorkloadRun {
     this.#context = context;
     this.#writeOp = write;
     const { keys, writes, length } = { ...defaults, ...context.options };
-    // The callback says when to replace a key with a fresh one. A key on which an operation has
-    // failed in the closing phase stays in use, to reveal whether it remains broken.
+    // The callback says when to replace a key with a fresh one. A failing key stays in use, to
+    // reveal whether it remains broken.
     this.#keys = new Keys(
       context,
       keys,
