@@ -5,6 +5,9 @@
 // depends only on the operations from its start on, so it can be computed during a run from the
 // tail of the history. An operator's action, such as a snapshot, is an incident only if a fault
 // interrupts it.
+//
+// Only the group that a fault was aimed at can fail over, or catch up. Elections in other groups
+// are told apart, with their names.
 
 import { binarySearch } from '../base/binary-search.ts';
 import { formatDuration, formatElapsed, formatList, plural } from '../base/format.ts';
@@ -17,6 +20,7 @@ import { describeStep, type EpisodeRecord, extractEpisodes } from './health/epis
 import { describeEffect, extractFaults, faultTitle } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import { describeLoss } from './health/power-cuts.ts';
+import { formatGroups, groupSuffix } from './health/roles.ts';
 import { between } from './health/timeline.ts';
 import type { FaultRecord, HardCaseRecord, Results } from './verdict.ts';
 
@@ -104,13 +108,16 @@ export function findIncidents(history: readonly Operation[], traits = traitsOf(h
     const startNs = first.startTime;
     // The `- 1` also finds an incident that starts at the very moment when this one is healed.
     const limitNs = Math.min(healedNs + maxAftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
-    const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));
-    const during = between(reactions, startNs, endNs);
+    const isOwn = ({ value }: Reaction) => value.group === first.group;
+    const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs).filter(isOwn)));
+    const inAllGroups = between(reactions, startNs, endNs);
+    const during = inAllGroups.filter(isOwn);
 
     // Unless this fault hit the leader, attribute elections to it only until the next incident
     // begins.
     const ownUntilNs = hitsLeader(first) ? endNs : nextStartNs(startNs);
-    const elections = between(during, startNs, ownUntilNs).filter(({ value }) => value.kind === 'elected');
+    const allElections = between(inAllGroups, startNs, ownUntilNs).filter(({ value }) => value.kind === 'elected');
+    const elections = allElections.filter(isOwn);
     const electedNs = elections[0]?.time ?? never;
     const isUndisturbed = electedNs < Math.min(group.changeNs, nextStartNs(startNs));
     const isFailover = hitsLeader(first) && first.leavesQuorum === true && isUndisturbed;
@@ -119,13 +126,17 @@ export function findIncidents(history: readonly Operation[], traits = traitsOf(h
     const { stallNs, isStillStalled } = clientsView(between(history, startNs, endNs), traits);
     const { counts } = clientsView(between(history, startNs, group.stopNs), traits);
     const clients = { counts, stallNs, isStillStalled };
+    const elected = [
+      ...describeElections(group, elections, isFailover),
+      ...describeOtherElections(allElections.filter((election) => !isOwn(election))),
+    ];
     return {
       index: first.operations[0] ?? 0,
       startNs,
       endNs,
       kind: hardCase === undefined ? kindOf(first) : hardCase.title + hardCase.outcome,
       title: titleOf(first, hardCase),
-      outcome: describeOutcome(group, describeElections(group, elections, isFailover), during, clients),
+      outcome: describeOutcome(group, elected, during, clients),
       faults: group.indices,
       failoverNs: isFailover ? electedNs - startNs : null,
       stallNs,
@@ -147,7 +158,7 @@ function episodeIncident(
   const faults = Array.from({ length: countBefore(endIndex) - first }, (_, i) => first + i);
   const kinds = formatList([...new Set(faults.map((i) => allFaults[i]!.nemesis))]) || 'no fault';
   const during = between(history, startNs, endNs).filter((operation) => operation.index > index);
-  const elections = eventsOf(during, 'reaction').filter(({ value }) => value.kind === 'elected').length;
+  const elections = eventsOf(during, 'reaction').filter(({ value }) => value.kind === 'elected');
   const { counts, stallNs, isStillStalled } = clientsView(during, traits);
   return {
     index,
@@ -157,7 +168,7 @@ function episodeIncident(
     kind: `episode ${number}`,
     title: `episode ${number}, about ${focus}: ${plural(steps.length, 'step')} with ${kinds}`,
     // The stall is left out, because it includes the times in which the clients are kept silent.
-    outcome: [...(elections > 0 ? [plural(elections, 'election')] : []), describeRequests(counts)].join('; '),
+    outcome: [...(elections.length > 0 ? [countElections(elections)] : []), describeRequests(counts)].join('; '),
     faults,
     failoverNs: null,
     stallNs,
@@ -287,7 +298,7 @@ function describeOutcome(
     stopNs !== never && `lasted ${formatWait(stopNs - first.startTime)}`,
     describeAction(first) ?? (!first.effective && describeEffect(first)),
     ...describeDiscarded(first),
-    first.effective && !first.action && isUnchanged && 'the leader did not change',
+    first.effective && !first.action && isUnchanged && `the leader${groupSuffix('of', first.group)} did not change`,
     ...reactions,
     stallNs >= minReportedStallNs &&
       `nothing succeeded for ${isStillStalled ? 'at least ' : ''}${formatElapsed(stallNs)}`,
@@ -328,9 +339,29 @@ function describeElections(
   }
   const { time = 0, value } = election;
   const afterHeal = time > stopNs ? ` ${formatWait(time - stopNs)} after the heal` : '';
-  const event = isFailover ? `took over in ${formatWait(time - first.startTime)}` : `was elected${afterHeal}`;
+  const led = first.group === undefined ? '' : ` ${first.group}`;
+  const event = isFailover
+    ? `took over${led} in ${formatWait(time - first.startTime)}`
+    : `was elected${groupSuffix('in', first.group)}${afterHeal}`;
   const sequel = later.length === 0 ? [] : [`${plural(later.length, 'more election')} followed`];
   return [`${value.node} ${event}`, ...sequel];
+}
+
+/** Describes the elections in the groups that a fault was not aimed at. */
+function describeOtherElections(elections: readonly Reaction[]): string[] {
+  const [only, ...later] = elections;
+  if (only === undefined) {
+    return [];
+  }
+  const { node, group } = only.value;
+  return [later.length === 0 ? `${node} was elected${groupSuffix('in', group)}` : countElections(elections)];
+}
+
+/** Such as `2 elections`, `2 elections in shard-1` or `3 elections, 1 of them in etcd`. */
+function countElections(elections: readonly Reaction[]): string {
+  const groups = elections.flatMap(({ value }) => value.group ?? []);
+  const share = groups.length < elections.length ? `, ${groups.length} of them` : '';
+  return plural(elections.length, 'election') + (groups.length === 0 ? '' : `${share} in ${formatGroups(groups)}`);
 }
 
 /** Says which nodes discarded conflicting log entries or caught up after healing began. */
@@ -344,12 +375,13 @@ function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reactio
   const catchUps = repairs.filter(({ value }) => value.kind === 'caught-up');
   const names = (some: readonly Reaction[]) => formatList([...new Set(some.map(({ value }) => value.node))].sort());
 
-  const discarded = truncations.length === 0 ? [] : [`${names(truncations)} discarded conflicting entries`];
+  const where = groupSuffix('in', first.group);
+  const discarded = truncations.length === 0 ? [] : [`${names(truncations)} discarded conflicting entries${where}`];
   const lastNs = catchUps.at(-1)?.time;
   if (lastNs === undefined) {
     return discarded;
   }
-  const caughtUp = `caught up ${formatWait(lastNs - stopNs)} after the heal`;
+  const caughtUp = `caught up${where} ${formatWait(lastNs - stopNs)} after the heal`;
   if (names(catchUps) === names(truncations)) {
     return [`${discarded[0]}, and ${caughtUp}`];
   }

@@ -28,7 +28,11 @@ export const eventSchemas = {
   /** A node's reported role changed, or its commit index stalled. */
   'node-role': values.nodeRole,
   /** A node became the leader, discarded entries of its log, or caught up after lagging. */
-  reaction: v.object({ node: v.string(), kind: v.picklist(['elected', 'truncation', 'caught-up']) }),
+  reaction: v.object({
+    node: v.string(),
+    group: v.optional(v.string()),
+    kind: v.picklist(['elected', 'truncation', 'caught-up']),
+  }),
   /** The commit index that each node last reported to `status`, at most twice a second. */
   'commit-indexes': v.record(v.string(), v.number()),
   /**

@@ -151,20 +151,20 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[],
  * replaced while that fault was still active.
  */
 function countDeposedReads(operations: readonly Operation[]): number {
-  const faultedLeaders = new Map<unknown, { readonly node: unknown; isDeposed: boolean }>();
+  const faultedLeaders = new Map<unknown, { readonly node: unknown; readonly group: unknown; isDeposed: boolean }>();
   let count = 0;
   for (const operation of operations) {
     const { type, f, node } = operation;
     const { phase, fault } = faultEventOf(operation) ?? {};
     if (phase === 'injecting') {
-      const { leader, hit = [] } = declarationOf(operation);
+      const { leader, group, hit = [] } = declarationOf(operation);
       if (leader != null && hit.includes(leader)) {
-        faultedLeaders.set(fault, { node: leader, isDeposed: false });
+        faultedLeaders.set(fault, { node: leader, group, isDeposed: false });
       }
     } else if (phase === 'healing') {
       faultedLeaders.delete(fault);
     } else if (isEventEnd(operation, 'reaction') && operation.value.kind === 'elected') {
-      for (const faulted of faultedLeaders.values()) {
+      for (const faulted of faultedLeaders.values().filter(({ group }) => group === operation.value.group)) {
         faulted.isDeposed = faulted.node !== operation.value.node;
       }
     } else if (type === 'invoke' && f === 'read-end') {

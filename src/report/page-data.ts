@@ -133,7 +133,7 @@ type During<Facts> = readonly (Readonly<Facts> & { readonly from: number; readon
 export interface NetworkData {
   readonly nodes: readonly string[];
   readonly links: readonly (readonly [string, string])[];
-  readonly leaders: During<{ node: string }>;
+  readonly leaders: During<{ node: string; group?: string | undefined }>;
   /** An incident is one fault or hard case, together with the cluster's recovery from it. */
   readonly incidents: During<{ title: string; outcome: string }>;
   /**

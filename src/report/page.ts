@@ -19,12 +19,14 @@ import { findingsSection } from './sections/anomalies-section.ts';
 import { chartsSection } from './sections/charts-section.ts';
 import { checksSection, runLimits } from './sections/checks-section.ts';
 import { faultsSection } from './sections/faults-section.ts';
+import { groupsSection } from './sections/groups-section.ts';
 import { headerSection } from './sections/header-section.ts';
 import { nodesSection } from './sections/nodes-section.ts';
 import { settingsSection } from './sections/settings-section.ts';
 import { statisticsSection } from './sections/statistics-section.ts';
 import { summarySection } from './sections/summary-section.ts';
 import { systemMap } from './sections/system-map.ts';
+import { summarizeGroups } from './timeline/groups.ts';
 import { hasRoles } from './timeline/lanes.ts';
 import { overview } from './timeline/overview.ts';
 import { buildTimeline } from './timeline/timeline.ts';
@@ -38,9 +40,10 @@ export function renderReport(input: ReportInput): string {
   // the run. A finding is a group of anomalies with one cause.
   const incidents = findIncidents(input.operations);
   const digest = digestOf(input, incidents);
+  const groups = summarizeGroups(input, timeline);
   const findings = findingsSection(input, timeline, input.explanations, findTwoLeaders(input, timeline), {
     // If the nodes' roles are drawn below, collapse the findings' details to keep them in view.
-    isBrief: hasRoles(input),
+    isBrief: hasRoles(input) || groups.length > 0,
   });
   const checks = checksSection(digest.checks, runLimits(input, digest));
   const { workload, system, seed } = test.options;
@@ -60,7 +63,7 @@ ${shrunkRunNotice(input)}
 ${findings ?? summarySection(input, digest)}
 ${results.valid !== true && html`<p id="outcomes"><a href="#checks">Checks</a>: ${summarizeChecks(digest.checks)}</p>`}
 ${overview(timeline, results.outages)}
-${nodesSection(input, timeline, incidents)}
+${groupsSection(groups, timeline)}${nodesSection(input, timeline, incidents)}
 ${results.valid === true ? [faults, charts, details] : [details, faults, charts]}
 ${checks}
 ${statisticsSection(input, pairs)}

@@ -34,6 +34,8 @@ export interface Stall {
   readonly untilNs: number;
   /** The nodes that the anomaly names, if it names any. */
   readonly stuck?: readonly string[];
+  /** The shards and coordinators that the anomaly is about, if that is known. */
+  readonly groups?: readonly string[];
   /** The nodes that served clients, but lacked data. */
   readonly lagging: readonly string[];
   /** The nodes that were not expected to make progress, because a fault affected them. */

@@ -55,6 +55,33 @@ it('reports overlapping faults, hard cases, and faults of systems without a lead
   ]);
 });
 
+it('ascribes a takeover only to the group that a fault was aimed at', () => {
+  const inGroup = (atS: number, node: string, kind: string, group: string) =>
+    span(atS, atS, 'reaction', { node, kind, group });
+  const aimed = { leader: 'n2', group: 'shard-1' };
+  const sharded = [
+    [kill(1, 2, 'n2', aimed), inGroup(1.2, 'n1', 'elected', 'shard-2'), inGroup(1.5, 'n3', 'elected', 'shard-1')],
+    [inGroup(2.1, 'n2', 'caught-up', 'shard-2'), inGroup(2.3, 'n2', 'caught-up', 'shard-1')],
+    [kill(10, 11, 'n2', { ...aimed, hit: ['n2', 'n4'] })],
+    [inGroup(10.2, 'n1', 'elected', 'shard-10'), inGroup(10.3, 'n1', 'elected', 'shard-2')],
+  ]
+    .flat(2)
+    .sort((a, b) => a.time! - b.time!)
+    .map((operation, index) => ({ ...operation, index }));
+  expect(findIncidents(sharded).map(({ title, outcome, failoverNs }) => [title, outcome, failoverNs])).toEqual([
+    [
+      'kill n2, the leader of shard-1',
+      'lasted 1.0 s; n3 took over shard-1 in 0.5 s; n1 was elected in shard-2; n2 caught up in shard-1 0.3 s after the heal',
+      0.5e9,
+    ],
+    [
+      'kill n2 and n4 (n2 is the leader of shard-1)',
+      'lasted 1.0 s; the leader of shard-1 did not change; 2 elections in shard-2 and shard-10',
+      null,
+    ],
+  ]);
+});
+
 it('reports the writes that a power cut has lost', () => {
   const value = { fault: 'cut', description: 'n1 n2', hit: ['n1', 'n2'], effective: true };
   const discarded = { n1: [{ operation: 'write', path: '/data/wal', count: 12 }], n2: [] };

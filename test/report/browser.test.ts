@@ -20,6 +20,7 @@ import { ok, recorded } from '../checker/linearizability/histories.ts';
 import { failingNightly, hostileNightly, pastNightlyRuns } from '../runner/nightly/report/fixtures.ts';
 import { drawn, type OpenedPage, SharedPage } from '../support/browser.ts';
 import { needsChromium } from '../support/needs.ts';
+import { shardedRun, shardNames } from './fixture-groups.ts';
 import { reportInput } from './fixture-input.ts';
 import { emptyRun, hostileRun, lostRun, validRun } from './fixture-run.ts';
 
@@ -31,6 +32,7 @@ const PAGES = {
   valid: renderReport(reportInput(validRun(), { traces: new Map() })),
   large: renderReport(reportInput(lostRun(1000))),
   hostile: renderReport(reportInput(hostileRun(HOSTILE))),
+  sharded: renderReport(reportInput(shardedRun([...shardNames(98), 'x'.repeat(500), HOSTILE]), { traces: new Map() })),
   oneWay: renderReport(reportInput(oneWayRun())),
   soak: renderReport(reportInput(soakRun(), { traces: new Map() })),
   stale: renderHistoryReport(staleHistory()),
@@ -128,6 +130,13 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     await expect.poll(async () => (await values('throughput')).filter((rate) => rate !== 50)).toEqual([0, 0, 0]);
   });
 
+  it('shows who led each group, and its name as text', async () => {
+    const { page } = await open('sharded', 1280);
+    expect(await page.locator('#groups .lane').nth(1).locator('text').allTextContents()).toEqual(['n4', 'n5']);
+    expect(await page.locator('.group-name bdi').first().textContent()).toBe(HOSTILE);
+    expect(await page.locator('#groups img, #network img').count()).toBe(0);
+  });
+
   it('draws unitless times as the file has them', async () => {
     const { page } = await open('unitless', 1280);
     await page.selectOption('#view', { index: 1 });
@@ -146,6 +155,7 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
   it.each([
     ['invalid', 1280, 'light'],
     ['invalid', 390, 'dark'],
+    ['sharded', 1280, 'light'],
     ['valid', 1280, 'dark'],
     ['valid', 390, 'light'],
     ['stale', 390, 'dark'],

@@ -11,16 +11,28 @@ import { type FaultRecord, toWarnings, type Warning } from '../verdict.ts';
 import { actionWarnings } from './actions.ts';
 import { finalRestartIndex } from './final-restart.ts';
 import { affectedNodes } from './quorums.ts';
+import {
+  formatGroups,
+  groupSuffix,
+  hasReplicas,
+  type Leadership,
+  leadershipsIn,
+  rolesByGroup,
+  servingRoles,
+  takeovers,
+} from './roles.ts';
 
 /** The longest pause between two polls of a node's role, and how long a poll may take. */
 export const rolePollMs = 500;
 export const roleTimeoutMs = 1000;
 
-/** Describes a node's reported role, such as `leader in term 3, with commit index 55`. */
-export function describeRole({ role, term, commitIndex }: NodeRole): string {
+/**
+ * Describes a node's reported role, such as `leader of shard-1 in term 3, with commit index 55`.
+ */
+export function describeRole({ role, group, term, commitIndex }: NodeRole): string {
   const inTerm = term === null ? '' : ` in term ${term}`;
   const committed = commitIndex == null ? '' : `, with commit index ${commitIndex}`;
-  return `${role}${inTerm}${committed}`;
+  return `${role}${groupSuffix('of', group)}${inTerm}${committed}`;
 }
 
 /** Returns the network connections that the nodes were seen to open. */
@@ -41,59 +53,70 @@ export function coverageWarnings(
   history: readonly Operation[],
   kinds: readonly { readonly name: string; readonly participle?: string }[],
 ): Warning[] {
-  const leaderships = findLeaderships(history);
+  const ledGroups = findLedGroups(history, faults);
   // A fault's `leader` is undefined if the nemesis did not look for one, and null if it found none.
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
-  const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
   const byKind = [...new Set(nemeses)].flatMap((nemesis) => {
     const injected = faults.filter((fault) => fault.nemesis === nemesis);
     const effective = injected.filter((fault) => fault.effective);
     const participle = kinds.find(({ name }) => name === nemesis)?.participle ?? `hit by ${nemesis}`;
     return effective.length > 0
-      ? toWarnings('missed-target', missedTargets(nodes, effective, isLeaderKnown ? leaderships : null, participle))
+      ? toWarnings('missed-target', missedTargets(nodes, effective, ledGroups, participle))
       : toWarnings('coverage', [`no ${nemesis} fault ${injected.length > 0 ? 'took effect' : 'was injected'}`]);
   });
 
   const others = nemeses.length > 0 ? uncuttableLinks(history) : [];
-  if (nodes.length > 1 && wasLeaderQueried && !isLeaderKnown) {
+  if (nodes.length > 1 && wasLeaderQueried && ledGroups.size === 0) {
     others.unshift('no node reported being leader, so it is unknown whether a fault hit the leader');
   }
   return [...toWarnings('coverage', actionWarnings(faults)), ...byKind, ...toWarnings('coverage', others)];
 }
 
-/**
- * Returns a sentence if these faults, all of one kind, never hit some nodes or the leader.
- * `leaderships` is null if no leader is known.
- */
+/** Returns a sentence if these faults, all of one kind, never hit some nodes or leaders. */
 function missedTargets(
   nodes: readonly string[],
   ofKind: readonly FaultRecord[],
-  leaderships: readonly Leadership[] | null,
+  ledGroups: LedGroups,
   participle: string,
 ): string[] {
   // `hub` is set for a partial partition, such as a bridge or a ring. It cuts off no group
   // completely, so every node that lost a link counts as hit.
   const faults = ofKind.map((fault) => (fault.hub === undefined ? fault : { ...fault, hit: nodesWith(fault, 'cut') }));
   const hit = affectedNodes(faults);
-  const missed = nodes.filter((node) => !hit.has(node));
-  if (leaderships !== null && !hitsLeader(faults, leaderships)) {
-    missed.unshift('the leader');
-  }
+  const spared = [...ledGroups.keys()].filter((group) => !hitsLeader(faults, group, ledGroups.get(group)!));
+  const named = spared.filter((group) => group !== undefined);
+  const missed = [...(spared.includes(undefined) ? ['the leader'] : []), ...nodes.filter((node) => !hit.has(node))];
   // Some faults, such as a leadership transfer, do not target particular nodes, and so miss none.
-  if (hit.size === 0 || missed.length === 0) {
+  if (hit.size === 0) {
     return [];
   }
-  return [`${formatList(missed)} ${missed.length === 1 ? 'was' : 'were'} never ${participle}`];
+  const ofNodes = `${formatList(missed)} ${missed.length === 1 ? 'was' : 'were'} never ${participle}`;
+  const [noun, verb] = named.length === 1 ? ['leader', 'was'] : ['leaders', 'were'];
+  const ofGroups = `the ${noun} of ${formatGroups(named)} ${verb} never ${participle}`;
+  return [...(named.length > 0 ? [ofGroups] : []), ...(missed.length > 0 ? [ofNodes] : [])];
+}
+
+/** The leaderships of each group that is known to have had a leader. */
+type LedGroups = ReadonlyMap<string | undefined, readonly Leadership[]>;
+
+/** A group has no leaderships if only a nemesis has seen its leader. */
+function findLedGroups(history: readonly Operation[], faults: readonly FaultRecord[]): LedGroups {
+  const noted = faults.filter(({ leader }) => typeof leader === 'string').map(({ group }) => [group, []] as const);
+  const reported = [...rolesByGroup(history)].map(([group, reports]) => [group, leadershipsIn(reports)] as const);
+  return new Map<string | undefined, readonly Leadership[]>([
+    ...noted,
+    ...reported.filter(([, all]) => all.length > 0),
+  ]);
 }
 
 /**
- * Whether any fault hit a node while that node was leader, according to the roles that the nodes
+ * Whether any fault hit a node while that node led the group, according to the roles that the nodes
  * reported. If no node ever reported being leader, falls back to the leader that the nemesis noted
  * for the fault, which may be missing or stale.
  */
-function hitsLeader(faults: readonly FaultRecord[], leaderships: readonly Leadership[]): boolean {
+function hitsLeader(faults: readonly FaultRecord[], group: string | undefined, leaderships: readonly Leadership[]) {
   if (leaderships.length === 0) {
-    return faults.some(({ leader, hit }) => leader != null && hit?.includes(leader));
+    return faults.some((fault) => fault.group === group && fault.leader != null && fault.hit?.includes(fault.leader));
   }
   const byTime = new IntervalIndex(leaderships, ({ fromNs, toNs }) => [fromNs, toNs]);
   return faults.some(({ hit, startTime, endTime = Infinity }) =>
@@ -118,9 +141,9 @@ export const snapshotSubjects = { unseen: 'snapshots', untaken: 'snapshot', unin
  * of `--final-restart`, where `all` asks to restart all nodes at the end of the run.
  */
 export function notTried(history: readonly Operation[], finalRestart = 'none'): { subject: string; line: string }[] {
-  const polledNodes = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));
-  const isPolled = polledNodes.size > 0;
-  const isReplicated = polledNodes.size > 1;
+  const serving = servingRoles(history);
+  const isPolled = serving.length > 0;
+  const isReplicated = serving.some(hasReplicas);
 
   // `reached` events record milestones: a node's status has the field `snapshotIndex`, a node has a
   // snapshot (`snapshot`), or a node has caught up by installing one (`catch-up`).
@@ -129,13 +152,19 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
 
   const restartIndex = finalRestartIndex(history);
   const beforeRestart = restartIndex < 0 ? history : history.slice(0, restartIndex);
-  const leaders = new Set(findLeaderships(beforeRestart).map(({ node }) => node));
+  const unchanged = unchangedGroups(beforeRestart);
+  const named = unchanged.filter((group) => group !== undefined);
   const lastDequeue = beforeRestart.findLast(({ type, f }) => type === 'ok' && f === 'dequeue');
 
   const gaps = [
     {
-      applies: isReplicated && leaders.size < 2,
+      applies: unchanged.includes(undefined),
       subject: 'leader change',
+      advice: ': --nemesis partition:shape=isolate-leader',
+    },
+    {
+      applies: named.length > 0,
+      subject: `leader change in ${formatGroups(named)}`,
       advice: ': --nemesis partition:shape=isolate-leader',
     },
     {
@@ -173,35 +202,11 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
   return gaps.filter(({ applies }) => applies).map(({ subject, advice }) => ({ subject, line: subject + advice }));
 }
 
-interface Leadership {
-  readonly node: string;
-  readonly fromNs: number;
-  readonly toNs: number;
-}
-
-/**
- * Derives a run's periods of leadership from the roles that nodes reported. If several nodes claim
- * to be leader, the highest term wins, and ties go to the most recent claim.
- */
-function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
-  // The `node` of a change is undefined if nobody leads from then on.
-  const changes: { readonly node: string | undefined; readonly fromNs: number }[] = [];
-  const claimants = new Map<string, { readonly node: string; readonly term: number; readonly sinceNs: number }>();
-  for (const { time = 0, value } of eventsOf(history, 'node-role')) {
-    const { node, role, term } = value;
-    if (role === 'leader') {
-      claimants.set(node, { node, term: term ?? 0, sinceNs: time });
-    } else {
-      claimants.delete(node);
-    }
-    const [latest] = [...claimants.values()].sort((a, b) => b.term - a.term || b.sinceNs - a.sinceNs);
-    if (latest?.node !== changes.at(-1)?.node) {
-      changes.push({ node: latest?.node, fromNs: time });
-    }
-  }
-
-  return changes.flatMap(({ node, fromNs }, index) => {
-    const toNs = changes[index + 1]?.fromNs ?? Number.POSITIVE_INFINITY;
-    return node === undefined ? [] : [{ node, fromNs, toNs }];
+/** The groups of several machines in which no other node took over, except leaderless shards. */
+function unchangedGroups(history: readonly Operation[]): (string | undefined)[] {
+  return [...rolesByGroup(history)].flatMap(([group, reports]) => {
+    const leaderships = leadershipsIn(reports);
+    const canChange = hasReplicas(reports) && (group === undefined || leaderships.length > 0);
+    return canChange && takeovers(leaderships).length === 0 ? [group] : [];
   });
 }

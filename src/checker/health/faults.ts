@@ -3,6 +3,7 @@ import { declarationOf, evidenceOf, type FaultDeclaration, faultEventOf } from '
 import { indicesOf, type Operation, type Pair, pairOperations } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
+import { groupSuffix } from './roles.ts';
 
 /**
  * Extracts the faults from a history. A nemesis `X` records each fault as two operations: `start-X`
@@ -38,15 +39,21 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
   return [...starts].map(([name, start]) => toFaultRecord(start, stops.get(name)));
 }
 
-/** Says what a fault did, such as `isolate the leader n5`. */
+/** Says what a fault did, such as `isolate the leader n5` or `kill n2, the leader of shard-1`. */
 export function faultTitle(fault: FaultDeclaration & Pick<FaultRecord, 'nemesis'>): string {
-  const { nemesis, description, title, verb, hit = [], leader } = fault;
+  const { nemesis, description, title, verb, hit = [], leader, group } = fault;
   const others = hit.filter((node) => node !== leader).sort();
   const hitsLeader = others.length < hit.length;
-  if (verb !== undefined && hit.length > 0) {
+  const note = hitsLeader ? ` (${leader} is the leader${groupSuffix('of', group)})` : '';
+  if (verb === undefined || hit.length === 0) {
+    return `${title ?? `${nemesis} ${description}`}${note}`;
+  }
+  if (group === undefined || !hitsLeader) {
     return `${verb} ${formatList(hitsLeader ? [...others, `the leader ${leader}`] : others)}`;
   }
-  return `${title ?? `${nemesis} ${description}`}${hitsLeader ? ` (${leader} is the leader)` : ''}`;
+  return others.length === 0
+    ? `${verb} ${leader}, the leader of ${group}`
+    : `${verb} ${formatList(hit.toSorted())}${note}`;
 }
 
 /**

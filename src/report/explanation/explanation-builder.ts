@@ -7,9 +7,8 @@
 
 import { shortenError } from '../../base/error-text.ts';
 import { externalCauses } from '../../checker/health/crashes.ts';
-import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
-import type { NodeCrashValue, NodeRole } from '../../history/event-values.ts';
+import type { NodeCrashValue } from '../../history/event-values.ts';
 import { nodesOf, nodesWith } from '../../history/fault-events.ts';
 import { indicesOf, type Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
@@ -177,17 +176,8 @@ export class ExplanationBuilder {
   }
 
   /** Adds a change in a node's responses to status requests. */
-  addRole(reported: NodeRole, timeNs: number): void {
-    const { node, role } = reported;
-    const row = { timeNs, kind: 'event', nodes: [node] } as const;
-    const text = `${node} reports that it is ${describeRole(reported)}`;
-    if (role === 'silent') {
-      this.#addRow({ ...row, text: `${node} does not answer status requests`, priority: 3 });
-    } else if (role === 'leader') {
-      this.#addRow({ ...row, text, priority: 2, election: 'won' });
-    } else {
-      this.#addRow({ ...row, text, priority: 3 });
-    }
+  addRole(row: DiagramRow): void {
+    this.#addRow(row);
   }
 
   addInvocation(pair: Pair): void {

@@ -8,6 +8,7 @@
 // into rows.
 
 import { binarySearch } from '../../base/binary-search.ts';
+import { groupFinder, type RoleReport } from '../../checker/health/roles.ts';
 import { rulesOf } from '../../controller/kinds.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
@@ -25,6 +26,7 @@ import { ExplanationBuilder } from './explanation-builder.ts';
 import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
 import { findMissingSync, focusOn } from './missing-sync.ts';
 import { repeatedIdRow } from './repeated-id.ts';
+import { roleRows } from './role-rows.ts';
 import { RowSampler } from './run-rows.ts';
 import { stallRow } from './stall-row.ts';
 import { earliestViolationRow } from './violation-row.ts';
@@ -63,7 +65,11 @@ export async function readDiagram(
   // The history has the roles that the harness saw by polling the nodes. Use those only if the
   // traces, which are more precise, do not provide the roles.
   const hasElectionTraces = traces !== undefined && observer?.summarize !== undefined;
-  const events = runEvents(run, pairs).concat(hasElectionTraces ? [] : roleEvents(run));
+  const events = runEvents(run, pairs);
+  const roles = eventsOf(operations, 'node-role').filter(
+    ({ value }) => !hasElectionTraces || value.group !== undefined,
+  );
+  const groupsOf = groupFinder(operations);
 
   // In a simulation, all times come from one clock.
   const isExact = test.options.backend === 'sim';
@@ -74,7 +80,8 @@ export async function readDiagram(
       }
       return observer?.explain(focus, machinesOf(test.options), isExact, addRow, test.options.system.options);
     });
-    return new ViewFeed(focus, builder, events, isExact ? 0 : maxClockSkewNs);
+    const all = events.concat(roleEvents(roles, groupsOf(focus.anomaly)));
+    return new ViewFeed(focus, builder, all, isExact ? 0 : maxClockSkewNs);
   };
 
   // Each finding is explained by its first anomaly.
@@ -142,7 +149,7 @@ function withInferredCause(
 ): Explanation {
   const { anomaly, stall } = focus;
   if (stall !== undefined) {
-    const row = stallRow(stall, operations, builder.describeStall());
+    const row = stallRow({ ...stall, groups: groupFinder(operations)(anomaly) }, operations, builder.describeStall());
     return row === null ? explanation : withStallCause(explanation, row);
   }
   const { kind, dependencies } = test.options.system;
@@ -316,9 +323,6 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
   return events;
 }
 
-function roleEvents({ operations }: RunData): HistoryEvent[] {
-  return eventsOf(operations, 'node-role').map(({ time = 0, value }) => ({
-    timeNs: time,
-    addTo: (builder) => builder.addRole(value, time),
-  }));
+function roleEvents(reports: readonly RoleReport[], groups: readonly string[]): HistoryEvent[] {
+  return roleRows(reports, groups).map((row) => ({ timeNs: row.timeNs, addTo: (builder) => builder.addRole(row) }));
 }

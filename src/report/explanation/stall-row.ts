@@ -7,6 +7,7 @@ import { shortenError } from '../../base/error-text.ts';
 import { formatList } from '../../base/format.ts';
 import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
+import { groupSuffix, type RoleReport, rolesByGroup } from '../../checker/health/roles.ts';
 import { mask } from '../../checker/mask.ts';
 import { eventsOf, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -65,11 +66,34 @@ function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operati
 
 /**
  * Describes what is wrong according to the latest statuses of the nodes that no fault affects: no
- * response, no leader, a node that stays behind, several leaders, or repeated elections.
+ * response, no leader, a node that stays behind, several leaders, or repeated elections. If the
+ * stall is about several groups or names none, it describes the first in which something is wrong.
  */
 function describeStatuses(stall: Stall, history: readonly Operation[]): StallCause | null {
+  const { groups = [] } = stall;
+  const members = new Map<string | undefined, readonly string[]>(
+    eventsOf(history, 'group').map(({ value }) => [value.name, value.members]),
+  );
+  const causes = rolesByGroup(history)
+    .entries()
+    .filter(([group]) => groups.length === 0 || groups.some((name) => name === group))
+    .map(([group, reports]) => {
+      const ofMembers = reports.filter(({ value }) => members.get(group)?.includes(value.node) ?? true);
+      // Nothing says in which group a node lacks data, unless the stall does.
+      const lagging = group === undefined || groups.length > 0 ? stall.lagging : [];
+      return describeGroup(group, ofMembers, { ...stall, lagging }, history);
+    });
+  return causes.find((cause) => cause !== null) ?? null;
+}
+
+function describeGroup(
+  group: string | undefined,
+  all: readonly RoleReport[],
+  stall: Stall,
+  history: readonly Operation[],
+): StallCause | null {
   const { fromNs, faulted, lagging } = stall;
-  const reports = eventsOf(history, 'node-role').filter(({ value }) => !faulted.includes(value.node));
+  const reports = all.filter(({ value }) => !faulted.includes(value.node));
   const latest = [...new Map(reports.map(({ value }) => [value.node, value])).values()];
   const nodesWith = (role: string) => latest.flatMap((report) => (report.role === role ? [report.node] : [])).sort();
   if (latest.length === 0) {
@@ -86,12 +110,17 @@ function describeStatuses(stall: Stall, history: readonly Operation[]): StallCau
   const elections = terms.size > 2 ? `, and the term rises from ${sorted[0]} to ${sorted.at(-1)}` : '';
   if (leaders.length === 0) {
     const nodes = nodesWith('follower');
-    return { nodes, text: `there is no leader among ${formatList(nodes)}${elections}` };
+    // A shard that has never had a leader may need none.
+    const needsLeader = group === undefined || all.some(({ value }) => value.role === 'leader');
+    const text = `there is no leader${groupSuffix('of', group)} among ${formatList(nodes)}${elections}`;
+    return needsLeader ? { nodes, text } : null;
   }
 
-  const leadership = `${formatList(leaders)} ${leaders.length > 1 ? 'each claim to lead' : 'leads'}${elections}`;
+  const led = group === undefined ? '' : ` ${group}`;
+  const leadership = `${formatList(leaders)} ${leaders.length > 1 ? 'each claim to lead' : 'leads'}${led}${elections}`;
   const gaps = waitsFor(history, 'commit-indexes').at(-1)?.value.gaps ?? [];
-  const behind = lagging.length > 0 ? lagging : gaps.flatMap(({ nodes = [] }) => nodes);
+  const ofGroup = gaps.filter(({ details }) => details?.['group'] === group);
+  const behind = lagging.length > 0 ? lagging : ofGroup.flatMap(({ nodes = [] }) => nodes);
   const stuck = latest.find(({ node }) => behind.includes(node) && concerns(stall, node));
   if (stuck !== undefined) {
     return { nodes: [stuck.node], text: `${stuck.node} stays behind as ${describeRole(stuck)}, while ${leadership}` };

@@ -9,6 +9,7 @@
 import { plural } from '../../base/format.ts';
 import { describeRelated, titleWithClass } from '../../checker/findings.ts';
 import { tellEpisode } from '../../checker/health/episodes.ts';
+import { groupFinder } from '../../checker/health/roles.ts';
 import { tellPowerCuts } from '../../checker/lead-up.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import type { DiagramRow, Explanation } from '../../system/explanation.ts';
@@ -44,6 +45,7 @@ interface AnomalyContext {
   readonly timeline: Timeline;
   /** The periods in which two nodes both claimed to be leader. */
   readonly twoLeaders: readonly TwoLeaders[];
+  readonly groupsOf: (anomaly: Anomaly) => readonly string[];
   /** Whether to collapse more details than usual, to save space. */
   readonly isBrief: boolean;
   /**
@@ -72,7 +74,8 @@ export function findingsSection(
   const pairOf = indexPairs(operations);
   const firstExplained = explanations.findIndex(({ cause }) => cause !== null);
   const logs = new LogIndex(operations, pairOf);
-  const context = { results, pairOf, logs, timeline, twoLeaders, isBrief, hasCause: firstExplained >= 0 };
+  const groupsOf = groupFinder(operations);
+  const context = { results, pairOf, logs, timeline, twoLeaders, groupsOf, isBrief, hasCause: firstExplained >= 0 };
   // For each finding that the page shows, the indices of its anomalies, with the clearest first.
   const listed = listedAnomalies(results);
   const entries = results.findings.slice(0, listed.length).map((finding, index) => {
@@ -178,8 +181,11 @@ function powerCutLine(finding: Finding): Content {
   return lines.length > 0 && html`<dt>Power cut</dt><dd>${stepList(lines)}</dd>`;
 }
 
-function leadersLine({ atNs }: Example, { twoLeaders }: AnomalyContext): Content {
-  const overlap = twoLeaders.find(({ fromNs, toNs }) => atNs !== undefined && fromNs <= atNs && atNs <= toNs);
+function leadersLine({ anomaly, atNs }: Example, { twoLeaders, groupsOf }: AnomalyContext): Content {
+  const groups = groupsOf(anomaly);
+  const overlap = twoLeaders
+    .filter(({ group }) => group === undefined || groups.includes(group))
+    .find(({ fromNs, toNs }) => atNs !== undefined && fromNs <= atNs && atNs <= toNs);
   return overlap === undefined ? null : html`<dt>Leaders</dt><dd>${overlap.sentence}</dd>`;
 }
 

@@ -78,7 +78,7 @@ function faultLane(node: string, { bands }: Timeline): Lanes {
   return { markup: html`<div class="lane"><div class="lane-name"><b>${node}</b></div>${plot}</div>`, styles: [] };
 }
 
-function faultTrack(bands: readonly FaultSpan[], y: number): Track {
+export function faultTrack(bands: readonly FaultSpan[], y: number): Track {
   const bars = bands.map((band) => faultBar(band, 'hit'));
   return { y: y + 1, height: commitHeight + 2, noun: 'faults', mixedStyle: 'hit mixed', bars };
 }

@@ -21,7 +21,11 @@ export function networkData(
   return {
     nodes: machinesOf(input.test.options),
     links: usedLinks(input),
-    leaders: findLeaderships(input, endNs).map(({ node, fromNs, toNs }) => ({ node, ...period(fromNs, toNs) })),
+    leaders: findLeaderships(input, endNs).map(({ node, group, fromNs, toNs }) => ({
+      node,
+      group,
+      ...period(fromNs, toNs),
+    })),
     incidents: incidents.map(({ title, outcome, startNs, endNs: toNs }) => ({
       title,
       outcome,

@@ -1,6 +1,7 @@
 // Reads each node's roles and commit indexes over time, for the report. They come from the node's
 // own trace, or else from its responses to status requests.
 
+import { type RoleReport, rolesByGroup } from '../../checker/health/roles.ts';
 import { traceFilesIn } from '../../controller/store/trace-files.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -42,20 +43,26 @@ export async function readTraces(
 /**
  * Builds a substitute trace for each node from the `node-role` events in the history, which record
  * the node's responses to status requests. The report uses it to draw the roles of nodes that wrote
- * no trace. Times are on the run's clock.
+ * no trace. Roles in shards and coordinators are left out. Times are on the run's clock.
  */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
-  const changesByNode = Map.groupBy(eventsOf(operations, 'node-role'), ({ value }) => value.node);
-
   const commitsByNode = new Map<string, CommitPoint[]>();
   for (const { time = 0, value } of eventsOf(operations, 'commit-indexes')) {
     for (const [node, commitIndex] of Object.entries(value)) {
       commitsByNode.getOrInsert(node, []).push({ time, commitIndex });
     }
   }
+  return tracesOf(rolesByGroup(operations).get(undefined) ?? [], endNs, commitsByNode);
+}
 
+/** Like `observedRoles`, for the reports of any one group. */
+export function tracesOf(
+  reports: readonly RoleReport[],
+  endNs: number,
+  commitsByNode: ReadonlyMap<string, readonly CommitPoint[]> = new Map(),
+): ReadonlyMap<string, NodeTrace> {
   const traces = new Map<string, NodeTrace>();
-  for (const [node, changes] of changesByNode) {
+  for (const [node, changes] of Map.groupBy(reports, ({ value }) => value.node)) {
     const roles: RoleChange[] = [];
     const gaps: TraceGap[] = [];
     for (const [index, { time = 0, value }] of changes.entries()) {

@@ -1,6 +1,7 @@
 // Many bugs of replicated systems need an installed snapshot or a change of members. This file
 // finds out whether many runs have seen them, and else says how to bring them about.
 
+import { hasReplicas, servingRoles } from '../../checker/health/roles.ts';
 import { eventsOf } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -8,10 +9,10 @@ import { nemesisSpec, traitsOf } from '../../nemesis/spec.ts';
 import type { SystemKind } from '../../system/kind.ts';
 
 /**
- * `replicas` says that several nodes reported a role, and `terms` that they have terms, as in a
- * consensus protocol. `availability` says that a fault was long and mild enough to require service
- * during it, and `determinism` that the run was repeated with the same history. The first three are
- * the values of the event `reached`.
+ * `replicas` says that several nodes reported a role in one group, and `terms` that they have
+ * terms, as in a consensus protocol. `availability` says that a fault was long and mild enough to
+ * require service during it, and `determinism` that the run was repeated with the same history. The
+ * first three are the values of the event `reached`.
  */
 export type Milestone =
   | 'snapshotIndex'
@@ -26,13 +27,13 @@ export type Milestone =
 
 export function milestonesOf(history: readonly Operation[]): Milestone[] {
   const events = history.filter(({ process }) => process === 'nemesis');
-  const roles = eventsOf(events, 'node-role').map(({ value }) => value);
+  const roles = servingRoles(events);
   const isChange = (event: Operation) => traitsOf(nemesisSpec(faultEventOf(event)?.nemesis ?? '')).changesMembers;
   const changes = events.filter(isChange).map(evidenceOf);
   const milestones = [
     ...eventsOf(events, 'reached').map(({ value }) => value),
-    new Set(roles.map(({ node }) => node)).size > 1 && 'replicas',
-    roles.some(({ term }) => term !== null) && 'terms',
+    roles.some(hasReplicas) && 'replicas',
+    roles.flat().some(({ value }) => value.term !== null) && 'terms',
     changes.length > 0 && 'members-requested',
     // A request that has failed may count as effective, although it changed nothing.
     changes.some(({ effective, observed }) => effective && observed?.error == null) && 'members-changed',

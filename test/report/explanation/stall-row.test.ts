@@ -111,3 +111,24 @@ it('quotes an error only for the nodes that got it, and only if the anomaly is a
     undefined,
   ]);
 });
+
+it('reads the statuses of each group apart', () => {
+  const causeIn = (groups: string[], ...later: Timed[]) => {
+    const history = [
+      event(0, 'node-role', { node: 'n1', group: 'a', role: 'leader', term: 1 }),
+      event(0, 'node-role', { node: 'n2', group: 'b', role: 'leader', term: 1 }),
+      event(0, 'node-role', { node: 'n2', group: 'leaderless', role: 'follower', term: 1 }),
+      ...later,
+    ]
+      .flat()
+      .map((operation, index) => ({ ...operation, index }));
+    return stallRow({ fromNs: 10e9, untilNs: 20e9, groups, lagging: [], faulted: [] }, history, null)?.text;
+  };
+  const stepDown = event(11, 'node-role', { node: 'n2', group: 'b', role: 'follower', term: 1 });
+  expect([causeIn([]), causeIn([], stepDown), causeIn(['b'], stepDown), causeIn(['a'], stepDown)]).toEqual([
+    undefined,
+    'there is no leader of b among n2',
+    'there is no leader of b among n2',
+    undefined,
+  ]);
+});

@@ -1,7 +1,7 @@
 // Draws who can reach whom at the time selected on the report's timeline: the nodes on a circle,
 // with a line for each link that works, and an arrow for one that works in one direction only.
 
-import { formatSeconds } from '../../../base/format.ts';
+import { abbreviate, formatList, formatSeconds } from '../../../base/format.ts';
 import { type Content, html } from '../../html.ts';
 import type { NetworkData } from '../../page-data.ts';
 import { byId, unpackFrom } from '../dom.ts';
@@ -14,6 +14,7 @@ const nodeRadius = 14;
 /** A longer name does not fit in a node's circle. */
 const maxInsideChars = 3;
 const maxCaptions = 2;
+const maxNamedGroups = 10;
 
 export async function enableNetwork(): Promise<void> {
   const data = await unpackFrom<NetworkData>(byId('network'));
@@ -23,7 +24,7 @@ export async function enableNetwork(): Promise<void> {
 function draw(data: NetworkData, at: number): void {
   const isCurrent = ({ from, to }: { from: number; to: number }): boolean => from <= at && at < to;
   const faults = data.faults.filter(isCurrent);
-  const leaders = data.leaders.filter(isCurrent).map(({ node }) => node);
+  const leaders = data.leaders.filter(isCurrent);
   const reaches = (from: string, to: string): boolean =>
     faults.every(
       ({ cut, stopped }) => !cut.includes(`${from} ${to}`) && !stopped.includes(from) && !stopped.includes(to),
@@ -35,7 +36,7 @@ function draw(data: NetworkData, at: number): void {
     const classes = `${reaches(to, from) ? 'two-way' : 'one-way'}${isDegraded ? ' degraded' : ''}`;
     return reaches(from, to) && drawLink(data, from, to, classes);
   });
-  const nodes = data.nodes.map((node) => drawNode(data, node, faults, leaders.includes(node)));
+  const nodes = data.nodes.map((node) => drawNode(data, node, faults, leaders));
   const sentences = data.nodes.map((node) => {
     const peers = data.links.filter((link) => link.includes(node)).flat();
     return `${node} reaches ${peers.filter((peer) => peer !== node && reaches(node, peer)).join(', ') || 'nobody'}`;
@@ -67,10 +68,17 @@ function drawLink(data: NetworkData, from: string, to: string, classes: string):
   return html`<path class="link ${classes}" d="${path}"/>`;
 }
 
-function drawNode(data: NetworkData, node: string, faults: Faults, isLeader: boolean): Content {
+function drawNode(data: NetworkData, node: string, faults: Faults, leaders: NetworkData['leaders']): Content {
   const { x, y } = placeOf(data, node);
-  const role = isLeader ? 'leader' : 'follower';
+  const led = leaders.filter((leader) => leader.node === node);
+  const role = led.length > 0 ? 'leader' : 'follower';
+  const groups = abbreviate(
+    led.flatMap(({ group }) => group ?? []),
+    maxNamedGroups,
+    String,
+  );
+  const title = groups.length > 0 && html`<title>${node} leads ${formatList(groups)}</title>`;
   const state = faults.some(({ stopped }) => stopped.includes(node)) ? 'stopped' : role;
-  return html`<circle class="${state}" cx="${x}" cy="${y}" r="${nodeRadius}"/>
+  return html`<circle class="${state}" cx="${x}" cy="${y}" r="${nodeRadius}">${title}</circle>
 <text class="${node.length > maxInsideChars ? 'long' : state}" x="${x}" y="${y + 4}" text-anchor="middle">${node}</text>`;
 }
