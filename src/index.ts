@@ -76,6 +76,7 @@ export { type KeyRun, perKey } from './workload/per-key.ts';
 export type {
   CheckerContext,
   FinalRead,
+  KeyProbes,
   OperationGenerator,
   Workload,
   WorkloadChecker,

@@ -46,6 +46,7 @@ export function guardedRun(
   const guarded: WorkloadRun = {
     next: guard((client) => run.next(client)),
     probe: (node) => run.probe(node),
+    keyProbes: run.keyProbes,
     completed: (invocation, completion, client) => {
       const { error } = completion;
       const isBug = isClientBug(invocation.f, completion);

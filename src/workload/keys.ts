@@ -24,7 +24,8 @@ export class Keys {
   readonly #prefix: string;
   readonly #isExhausted: (key: Key) => boolean;
   readonly #active: Key[];
-  #createdCount = 0;
+  readonly #used = new Map<string, Key>();
+  #firstUnused = 1;
 
   constructor({ random, keyPrefix }: KeyContext, activeCount: number, isExhausted: (key: Key) => boolean) {
     this.#random = random;
@@ -39,7 +40,24 @@ export class Keys {
 
   /** The names of all keys created so far, including replaced keys, oldest first. */
   get names(): string[] {
-    return Array.from({ length: this.#createdCount }, (_, index) => this.#name(index + 1));
+    return [...this.#used.keys()];
+  }
+
+  /** Yields the names that new keys would get. */
+  *unusedNames(): Generator<string, never> {
+    while (this.#used.has(this.#name(this.#firstUnused))) {
+      this.#firstUnused++;
+    }
+    for (let number = this.#firstUnused; ; number++) {
+      if (!this.#used.has(this.#name(number))) {
+        yield this.#name(number);
+      }
+    }
+  }
+
+  /** Returns a key, which is among `names` from now on. It does not become active. */
+  get(name: string): Key {
+    return this.#used.getOrInsert(name, { name, useCount: 1, lastValue: 0 });
   }
 
   pick(): Key {
@@ -55,7 +73,7 @@ export class Keys {
   }
 
   #create(): Key {
-    return { name: this.#name(++this.#createdCount), useCount: 1, lastValue: 0 };
+    return this.get(this.unusedNames().next().value);
   }
 
   #name(number: number): string {

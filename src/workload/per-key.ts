@@ -16,10 +16,12 @@ export interface KeyOptions {
    * requires this.
    */
   readonly readsAllNodes?: boolean;
+  /** Set if a key stands for several of the system's keys, so that it does not select a shard. */
+  readonly isComposite?: boolean;
 }
 
 /** The workload for a single object, such as one register. */
-export type KeyRun = Omit<WorkloadRun, 'settle'>;
+export type KeyRun = Omit<WorkloadRun, 'settle' | 'keyProbes'>;
 
 /**
  * Runs a single-object workload on a rotating set of independent keys. `start` creates the workload
@@ -27,7 +29,7 @@ export type KeyRun = Omit<WorkloadRun, 'settle'>;
  */
 export function perKey(
   context: WorkloadContext,
-  { activeKeys, operationsPerKey, readsAllNodes = false }: KeyOptions,
+  { activeKeys, operationsPerKey, readsAllNodes = false, isComposite = false }: KeyOptions,
   start: (key: string) => KeyRun,
 ): WorkloadRun {
   const runs = new Map<string, KeyRun>();
@@ -71,6 +73,12 @@ export function perKey(
       const { name } = keys.pick();
       return withKey(runFor(name).probe(node), name);
     },
+    keyProbes: isComposite
+      ? undefined
+      : {
+          unusedKeys: () => keys.unusedNames(),
+          probe: (key, node) => withKey(runFor(keys.get(key).name).probe(node), key),
+        },
     completed: (invocation, completion, client) =>
       runFor(String(invocation.key)).completed?.(invocation, completion, client),
     // Reads each active key on all nodes, and each retired key on two nodes. Two reads are needed

@@ -144,6 +144,8 @@ export interface WorkloadRun {
    * It should succeed only if the whole system works again, so it is typically a write.
    */
   probe(node: string): Invocation;
+  /** Lets the harness test each shard, and keys that have failed. `perKey` provides it. */
+  readonly keyProbes?: KeyProbes | undefined;
   /**
    * Called when an operation completes, before the completion is recorded. `client` is the client
    * number.
@@ -185,6 +187,13 @@ export interface WorkloadRun {
    * use it, pass -1 as the `client` of `Perform`.
    */
   subscriptions?(): readonly Subscription[];
+}
+
+export interface KeyProbes {
+  /** Yields the names of keys that no operation has used so far. It need not end. */
+  unusedKeys(): Iterable<string>;
+  /** Like `WorkloadRun.probe`, for a used or unused key. Later final reads must cover that key. */
+  probe(key: string, node: string): Invocation;
 }
 
 /** A reader with state in a client, such as a watch or a consumer. */

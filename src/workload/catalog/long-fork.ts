@@ -17,7 +17,7 @@ export const longFork: Workload<TransactionClient> = {
   summary: 'writes registers once and reads them in groups; checks that all reads see the writes in one order',
   client: 'rw-register',
   options: { keys: 3, operations: 20 },
-  start: (context) => perKey(context, keyOptions(context), groupWorkload),
+  start: (context) => perKey(context, { ...keyOptions(context), isComposite: true }, groupWorkload),
   operations: { write: transact, read: transact },
   traits: { write: transactionTraits, read: transactionTraits },
   checkers: { 'long-fork': independently(checkLongFork) },

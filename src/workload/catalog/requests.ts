@@ -23,7 +23,7 @@ export const requests: Workload<KeyedRequestClient> = {
   options: { keys: 2, operations: 250 },
   start: (context) => {
     const isIdempotent = context.optionalGuarantees?.includes('idempotent') === true;
-    return perKey(context, { ...keyOptions(context), readsAllNodes: true }, (group) =>
+    return perKey(context, { ...keyOptions(context), readsAllNodes: true, isComposite: true }, (group) =>
       groupWorkload(group, { isIdempotent }),
     );
   },

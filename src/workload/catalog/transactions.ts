@@ -7,7 +7,7 @@ import type { ListClient, ListOperation, RegisterOperation, TransactionClient } 
 import { readAt } from '../final-reads.ts';
 import { type Key, Keys } from '../keys.ts';
 import { validateTransaction } from '../results.ts';
-import type { FinalRead, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
+import type { FinalRead, KeyProbes, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /**
  * `keys` is the number of keys in use at a time, and `length` the maximum number of reads and
@@ -120,6 +120,11 @@ class TransactionRun implements WorkloadRun {
     this.#retiredKeys = this.#finalKeys;
     return { f: 'txn', value: [this.#write(this.#keys.pick())] };
   }
+
+  readonly keyProbes: KeyProbes = {
+    unusedKeys: () => this.#keys.unusedNames(),
+    probe: (key) => ({ f: 'txn', value: [this.#write(this.#keys.get(key))] }),
+  };
 
   /** Reads every key on every node, so that a lagging node does not make a write look lost. */
   finalReads(nodes: readonly string[]): readonly FinalRead[] {
