@@ -45,6 +45,7 @@ export default defineSystem({
   port: 8500,
   nodes: 3,
   keepFiles: /^$/,
+  isRaft: true,
   status: async (node) => {
     const { Servers } = await node.get<Configuration>('/v1/operator/raft/configuration?stale');
     const { raft } = (await node.get<Agent>('/v1/agent/self')).Stats;

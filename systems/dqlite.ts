@@ -119,6 +119,7 @@ export default defineSystem({
       }
     },
   },
+  isRaft: true,
   status: async (node, cluster) => ({ isLeader: (await findLeader(node, cluster)) === node.name }),
   clients: {
     register: async (node, cluster) => {

@@ -60,6 +60,7 @@ export default defineSystem({
   // keep /db$/.
   keepFiles: /^$/,
 
+  isRaft: true,
   status,
   version: async (node) => (await node.post<Status>('/v3/maintenance/status', {})).version,
   actions: {

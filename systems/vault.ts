@@ -52,6 +52,7 @@ export default defineSystem({
       }
     },
   },
+  isRaft: true,
   status: async (node) => {
     const leader = await node.get<{ is_self?: true; raft_committed_index: number }>('/v1/sys/leader');
     return { isLeader: leader.is_self === true, commitIndex: leader.raft_committed_index };

@@ -352,6 +352,8 @@ const rows: Rows = {
   oversold: { title: counted('item was oversold', 'items were oversold') },
   'negative-balance': { title: counted('read had a negative balance', 'reads had a negative balance') },
   diverged: { title: () => 'The replicas diverged', isOfState: true },
+  'two-leaders': { title: () => 'Two nodes led the same term', isOfState: true },
+  'members-differ': { category: 'stall', title: () => 'The nodes disagree on the members' },
   'final-check': { title: counted('final check failed', 'final checks failed'), isOfState: true },
   'corrupt-result': { title: counted('operation returned corrupt data', 'operations returned corrupt data') },
   'wrong-total': { title: counted('read had a wrong total', 'reads had a wrong total') },

@@ -75,6 +75,15 @@ import type { Anomaly, CheckerResult } from './verdict.ts';
  */
 export type ProtocolRule = keyof typeof ruleRows;
 
+/**
+ * The rules that hold for the `status` of any system, and their names in one that is not known to
+ * be a Raft. There, a violation is not taken for the cause of other anomalies.
+ */
+export const generalRules: Partial<Record<ProtocolRule, string>> = {
+  'election-safety': 'two-leaders',
+  'same-members': 'members-differ',
+};
+
 /** Returns the name of a rule, followed by what it demands. */
 export function describeRule(rule: string): string {
   return isProtocolRule(rule) ? `${rule} (${ruleRows[rule].demand})` : rule;
@@ -128,9 +137,15 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
     const { rule, nodes, sentence } = value;
     return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
   });
-  const rules = [...new Set(anomalies.map(({ kind }) => kind))].map(describeRule).join(', ');
+  const kinds = [...new Set(anomalies.map(({ kind }) => kind))];
   if (anomalies.length > 0) {
-    return { valid: false, reason: `Raft invariants violated: ${rules}`, anomalies };
+    const general = kinds.filter((kind) => Object.values(generalRules).includes(kind));
+    const rules = kinds.filter((kind) => !general.includes(kind)).map(describeRule);
+    const reasons = [
+      ...(rules.length === 0 ? [] : [`Raft invariants violated: ${rules.join(', ')}`]),
+      ...general.map((kind) => anomalyKind(kind).title(1, kind).toLowerCase()),
+    ];
+    return { valid: false, reason: reasons.join('; '), anomalies };
   }
 
   const traces = checkedTraces(history);
@@ -176,17 +191,22 @@ export function describeStatusRules(history: readonly Operation[]): string | nul
   if (checked.length === 0) {
     return null;
   }
-  const hasCommits = checked.some(({ commitIndex }) => commitIndex !== null);
+  const ofRafts = checked.filter(({ isRaft }) => isRaft !== false);
+  if (ofRafts.length === 0) {
+    return 'according to `status`, no term had two leaders';
+  }
+  const hasCommits = ofRafts.some(({ commitIndex }) => commitIndex !== null);
+  const scope = ofRafts.length < checked.length ? 'in the groups that run Raft ' : '';
   const monotonicity = hasCommits
     ? "no node's term or commit index decreased"
     : "no node's term decreased (`status` reports no `commitIndex` to check)";
-  return `according to \`status\`, no term had two leaders, and ${monotonicity}`;
+  return `according to \`status\`, no term had two leaders, and ${scope}${monotonicity}`;
 }
 
 /** Names the Raft invariants that were not checked, because the nodes reported too little. */
 export function uncheckedRules(history: readonly Operation[]): string[] {
   const traces = checkedTraces(history);
-  const roles = reportedRoles(history);
+  const roles = reportedRoles(history).filter(({ isRaft }) => isRaft !== false);
   if (traces === undefined && roles.length > 0 && roles.every(({ term }) => term === null)) {
     return ["Raft's invariants were not checked, because `status` reports no `term`"];
   }

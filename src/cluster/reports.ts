@@ -1,6 +1,7 @@
 // Only this file calls the `status` functions of the system and of its coordinators, and decides
 // how long to wait for them. One response, a *report*, tells of all groups that a machine is in.
 
+import type { UsageError } from '../base/errors.ts';
 import { type CancellableSleep, cancellableSleep, nowMs } from '../base/ports/clock.ts';
 import { rolePollMs, roleTimeoutMs } from '../checker/health/fault-coverage.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
@@ -10,6 +11,7 @@ import type { GroupedStatus, GroupStatus, NodeStatus } from '../system/node-stat
 import { type NodeAccess, TestedNode } from '../system/tested-node.ts';
 import { awaitResponse } from './await-response.ts';
 import type { Inspector } from './inspector.ts';
+import { findMistake, malformedStatus } from './malformed-status.ts';
 import { TracedStatus } from './traced-status.ts';
 
 /** The name of the group that all serving nodes form, unless their status has `groups`. */
@@ -22,6 +24,8 @@ export interface ReportedStatus extends NodeStatus, Pick<GroupStatus, 'quorum' |
   readonly term: number;
   /** Set if the group has no leader by design. */
   readonly isLeaderless?: true;
+  /** Set if the machine has responded, but is not in the group. */
+  readonly isOutside?: true;
 }
 
 export interface Report {
@@ -84,6 +88,19 @@ interface CachedReport {
   readonly latencyMs: number;
 }
 
+interface ReportListener {
+  /** Gets every response that comes in time, before its caller does. */
+  onReport(report: Report): void;
+  /** Gets the error of a malformed response, which its caller takes for no response. */
+  onMalformed(error: UsageError): void;
+}
+
+/** A request on its way, and the groups that wait for it. */
+interface SharedRequest {
+  readonly response: Promise<Report | null>;
+  readonly groups: Set<string>;
+}
+
 /** A machine without a `status` never responds. Only `request` can reject. */
 export class Reports {
   /** The shortest pause of `watch` between two polls of a node. */
@@ -92,18 +109,20 @@ export class Reports {
   readonly machines: readonly string[];
 
   readonly #cluster: ViewedCluster;
-  readonly #onReport: (report: Report) => void;
+  readonly #nodeCount: number;
+  readonly #listener: ReportListener;
   /** The group of each machine of a coordinator, and its `status`. */
   readonly #coordinators = new Map<string, { readonly group: string; readonly status: SystemDefinition['status'] }>();
   /** Each real node's latest response. There is no entry if the latest request failed. */
   readonly #cache = new Map<string, CachedReport>();
   /** Each simulated node's latest response. */
   readonly #traced = new Map<string, TracedStatus<Report>>();
+  readonly #shared = new Map<string, SharedRequest>();
 
-  /** `onReport` gets every response that comes in time, before its caller does. */
-  constructor(cluster: ViewedCluster, servingNodes: readonly string[], onReport: (report: Report) => void) {
+  constructor(cluster: ViewedCluster, servingNodes: readonly string[], listener: ReportListener) {
     this.#cluster = cluster;
-    this.#onReport = onReport;
+    this.#nodeCount = servingNodes.length;
+    this.#listener = listener;
     this.minPauseMs = cluster.backend === 'sim' ? rolePollMs : minPollMs;
     const dependencies = dependenciesOf(cluster.system);
     for (const [group, machines] of coordinatorsOf(cluster.system)) {
@@ -129,6 +148,24 @@ export class Reports {
     return current ?? traced?.renew(request) ?? request();
   }
 
+  /**
+   * Like `fetch`, but joins a request that another group has on its way. So to ask all groups at
+   * once costs one request for each machine.
+   */
+  fetchFor(group: string, node: string, timeoutMs: number, { mayReuse = false } = {}): Promise<Report | null> {
+    const key = `${node} ${timeoutMs} ${mayReuse}`;
+    const pending = this.#shared.get(key);
+    if (pending !== undefined && !pending.groups.has(group)) {
+      pending.groups.add(group);
+      return pending.response;
+    }
+    const request = { response: this.fetch(node, timeoutMs, { mayReuse }), groups: new Set([group]) };
+    const end = () => this.#shared.get(key) === request && this.#shared.delete(key);
+    this.#shared.set(key, request);
+    request.response.then(end, end);
+    return request.response;
+  }
+
   /** Like `fetch`, but rejects with the request's failure. */
   async request(node: string, timeoutMs: number): Promise<Report | null> {
     const cluster = this.#cluster;
@@ -147,8 +184,8 @@ export class Reports {
     if (isReal) {
       this.#cacheResponse(node, group, response);
     }
-    const report = toReport(node, group, await awaitResponse(cluster, timeoutMs, response));
-    this.#onReport(report);
+    const report = this.#parse(node, group, await awaitResponse(cluster, timeoutMs, response));
+    this.#listener.onReport(report);
     return report;
   }
 
@@ -213,12 +250,24 @@ export class Reports {
     return inspector && this.#traced.getOrInsertComputed(node, () => new TracedStatus(node, this.#cluster, inspector));
   }
 
+  #parse(node: string, group: string, status: NodeStatus | GroupedStatus): Report {
+    const { system } = this.#cluster;
+    const given: Partial<GroupedStatus> = { ...status };
+    const mistake = given.groups === undefined ? undefined : findMistake(system, node, given, this.#nodeCount);
+    if (mistake !== undefined) {
+      const error = malformedStatus(system, node, mistake);
+      this.#listener.onMalformed(error);
+      throw error;
+    }
+    return toReport(node, group, status);
+  }
+
   #cacheResponse(node: string, group: string, response: Promise<NodeStatus | GroupedStatus>): void {
     const { clock } = this.#cluster;
     const requestedNs = clock.nowNs();
     const store = (status: NodeStatus | GroupedStatus): void => {
       const latencyMs = (clock.nowNs() - requestedNs) / 1e6;
-      this.#cache.set(node, { report: toReport(node, group, status), requestedNs, latencyMs });
+      this.#cache.set(node, { report: this.#parse(node, group, status), requestedNs, latencyMs });
     };
     Promise.resolve(response)
       .then(store)
@@ -230,13 +279,16 @@ export class Reports {
 export function toReport(node: string, group: string, status: NodeStatus | GroupedStatus): Report {
   const { groups, ...flat }: Partial<NodeStatus & Pick<GroupedStatus, 'groups'>> = { ...status };
   const { boot, nowNs, wallMs } = flat;
-  const outside = { isLeader: false, term: 0, boot, nowNs, wallMs, node } as ReportedStatus;
+  const machine = { isLeader: false, term: 0, boot, nowNs, wallMs, node } as ReportedStatus;
+  const outside = { ...machine, isOutside: true } as const;
   if (groups === undefined) {
-    return { byGroup: new Map([[group, { isLeader: false, term: 0, ...flat, node }]]), outside };
+    // A flat status may pass on a server's response, in which these names mean something else.
+    const { quorum: _quorum, holds: _holds, ...state }: Partial<ReportedStatus> = flat;
+    return { byGroup: new Map([[group, { isLeader: false, term: 0, ...state, node }]]), outside };
   }
   const states = Object.entries(groups).map(([name, state]) => {
     const leadership = state.isLeader === undefined && ({ isLeader: false, isLeaderless: true } as const);
-    return [name, { ...outside, ...state, ...leadership, node }] as const;
+    return [name, { ...machine, ...state, term: state.term ?? 0, ...leadership, node }] as const;
   });
   return { byGroup: new Map(states), outside };
 }

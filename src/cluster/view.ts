@@ -23,6 +23,11 @@ export class ClusterView {
   readonly group: string;
   /** The triggers and the leader that the simulator reports, or that `Groups.watch` has seen. */
   readonly triggers: TriggerFeed;
+  /**
+   * Set if several members kept claiming to lead before any fault, as the shards of a system whose
+   * status has no `groups` do. That another node leads then shows no election.
+   */
+  hasSeveralLeaders = false;
 
   readonly #cluster: ViewedCluster;
   readonly #reports: Reports;
@@ -32,6 +37,8 @@ export class ClusterView {
    * that its old claim does not look new when it responds again.
    */
   readonly #leadsSinceNs = new Map<string, number>();
+  /** Of several leaders, the first after the member `after` stands for all. It is `current`. */
+  #turn = { after: '', current: '' };
 
   constructor(cluster: ViewedCluster, reports: Reports, group: string, members: () => readonly string[]) {
     this.#cluster = cluster;
@@ -54,7 +61,7 @@ export class ClusterView {
   /** Asks a node for its status. Null if it does not respond in time. */
   async status(node: string, timeout: StatusTimeout | number = 'long'): Promise<ReportedStatus | null> {
     const timeoutMs = typeof timeout === 'number' ? timeout : this.#timeoutMs(timeout);
-    return statusIn(this.group, await this.#reports.fetch(node, timeoutMs));
+    return statusIn(this.group, await this.#reports.fetchFor(this.group, node, timeoutMs));
   }
 
   /** Asks the nodes at once, by default the members. Omits those that do not respond. */
@@ -105,6 +112,11 @@ export class ClusterView {
     return this.#leaderStatus(this.#timeoutMs(timeout));
   }
 
+  /** If the group `hasSeveralLeaders`, the next of them counts as the leader from now on. */
+  passTurn(): void {
+    this.#turn.after = this.#turn.current;
+  }
+
   /** Waits for a leader. Resolves to null on timeout, or at once without `status`. */
   async awaitLeader(timeoutMs: number): Promise<string | null> {
     return this.hasStatus ? this.poll(leaderPollMs, timeoutMs, () => this.leader('normal')) : null;
@@ -149,10 +161,15 @@ export class ClusterView {
 
     const claimedNs = ({ node, term }: ReportedStatus) => (term === 0 ? (this.#leadsSinceNs.get(node) ?? 0) : 0);
     const claims = statuses.filter(({ isLeader }) => isLeader === true);
+    if (this.hasSeveralLeaders) {
+      const next = claims.find(({ node }) => members.indexOf(node) > members.indexOf(this.#turn.after)) ?? claims[0];
+      this.#turn.current = next?.node ?? this.#turn.current;
+      return next ?? null;
+    }
     return claims.sort((a, b) => b.term - a.term || claimedNs(b) - claimedNs(a))[0] ?? null;
   }
 
   async #recentStatus(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
-    return statusIn(this.group, await this.#reports.fetch(node, timeoutMs, { mayReuse: true }));
+    return statusIn(this.group, await this.#reports.fetchFor(this.group, node, timeoutMs, { mayReuse: true }));
   }
 }

@@ -30,10 +30,10 @@ import { Clients, type ClientsDeps } from './clients/clients.ts';
 import { CallMonitor } from './monitors/call-monitor.ts';
 import { CrashMonitor } from './monitors/crash-monitor.ts';
 import { FaultMonitor } from './monitors/fault-monitor.ts';
+import { GroupMonitors } from './monitors/group-monitors.ts';
 import { GroupRecorder } from './monitors/group-recorder.ts';
+import { DeadKeys } from './monitors/key-monitor.ts';
 import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
-import { MemberMonitor } from './monitors/member-monitor.ts';
-import { ReplicaMonitor } from './monitors/replica-monitor.ts';
 import { SuccessMonitor } from './monitors/success-monitor.ts';
 import { UnservedKey } from './monitors/unserved-key.ts';
 import { RecentWrites } from './monitors/write-monitor.ts';
@@ -68,9 +68,9 @@ export class Run {
   readonly successes = new SuccessMonitor();
   /** Pairs the clients' invocations with their completions. */
   readonly calls: CallMonitor;
-  /** Checks that the nodes report the same digest of their state at the same log index. */
-  readonly replicas: ReplicaMonitor;
-  readonly members: MemberMonitor;
+  /** Checks the statuses of each group's members against each other. */
+  readonly groupMonitors: GroupMonitors;
+  readonly deadKeys = new DeadKeys();
   readonly groupRecorder: GroupRecorder;
   readonly faults = new FaultMonitor();
   readonly writes: RecentWrites;
@@ -114,17 +114,11 @@ export class Run {
     this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
     this.crashes = new CrashMonitor(cluster);
     this.calls = new CallMonitor(cluster.clock, this.traits, this.faults);
-    this.replicas = new ReplicaMonitor(cluster, this.record);
-    this.members = new MemberMonitor({
-      timeoutMs: options.system.convergenceMs,
-      createDeadline: (timeoutMs) => this.machine.deadline(timeoutMs),
-      isFaulted: (node) => this.faults.affects(node),
-      onViolation: (violation) => recordEvent(this.record, 'broken-rule', violation, { rule: violation.rule }),
-    });
+    this.groupMonitors = new GroupMonitors(this);
     this.writes = new RecentWrites(this.calls, servingNodes(cluster), options.recoveryTimeoutMs);
     this.#unserved = new UnservedKey(failoverMsOf(options));
-    this.calls.observers.push(this.writes, this.successes, this.#unserved);
-    this.groupRecorder = new GroupRecorder(cluster.groups, this.record, (error) => this.#failWorkload(error));
+    this.calls.observers.push(this.writes, this.successes, this.#unserved, this.deadKeys);
+    this.groupRecorder = new GroupRecorder(cluster.groups, this.record);
 
     this.workloadFailure = cluster.clock.promise<never>((_, reject) => {
       this.#rejectWorkload = reject;
@@ -132,6 +126,7 @@ export class Run {
     // Prevents an unhandled rejection if the workload fails before anything awaits this promise.
     this.workloadFailure.catch(() => {});
     cluster.readiness.onError = (node, thrown) => this.#failIfHookBug(node, thrown);
+    cluster.groups.onMalformed = (error) => this.#failWorkload(error);
 
     // A burst is a group of operations that start at the same instant, to provoke races.
     const bursts = new Bursts(this.random.fork('workload'));
@@ -229,7 +224,7 @@ export class Run {
   /** Closes the clients and stops the monitors. The cluster keeps running. */
   async close(): Promise<void> {
     this.clients.close();
-    this.replicas.stop();
+    this.groupMonitors.stop();
     await Promise.all([this.machine.stop(), ...this.#cleanups.map((cleanup) => cleanup())]);
   }
 

@@ -5,6 +5,7 @@
 // continuations run. So adding an `await` can keep stored runs from replaying exactly.
 // `test/controller/stored-runs.test.ts` detects that.
 
+import { wholeCluster } from '../cluster/reports.ts';
 import { commonRules, rulesOf } from './kinds.ts';
 import { collectEvidence } from './phases/evidence.ts';
 import {
@@ -18,6 +19,7 @@ import {
 } from './phases/finish.ts';
 import { applyLoadAndFaults } from './phases/load.ts';
 import { requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
+import { checkForSeveralLeaders } from './phases/startup-checks.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
 import type { Ending } from './shrunk-run.ts';
@@ -56,6 +58,9 @@ export async function executeRun(context: RunContext): Promise<void> {
     startMonitors(run);
     if (context.cluster.system.tuning?.skipSetupChecks !== true) {
       await verifyClients(run);
+    }
+    if (context.cluster.groups.claimantsOf(wholeCluster).length > 1) {
+      await checkForSeveralLeaders(run);
     }
 
     await applyLoadAndFaults(run);

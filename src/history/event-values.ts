@@ -104,8 +104,10 @@ export const nodeRole = v.object({
   role: v.picklist(['leader', 'follower', 'silent']),
   /** Null if the system has no terms. */
   term: asReported<number | null>(),
+  /** Set if the group is not known to be a Raft, so that its terms and indexes may fall. */
+  isRaft: v.optional(v.literal(false)),
   /**
-   * Present only if the node's status was checked against Raft's invariants. Null if the node
+   * Present only if the node's status was checked against the rules for terms. Null if the node
    * reports no commit index.
    */
   commitIndex: v.optional(asReported<number | null>()),
@@ -207,7 +209,11 @@ export type NodeConnection = ValueOf<typeof nodeConnection>;
 const digestReport = v.object({ node: v.string(), digest: v.string() });
 
 /** Two digests (hashes) of the applied state that differ at the same log index. */
-export const divergence = v.object({ index: v.number(), reports: v.tuple([digestReport, digestReport]) });
+export const divergence = v.object({
+  group: v.optional(v.string()),
+  index: v.number(),
+  reports: v.tuple([digestReport, digestReport]),
+});
 
 const logMatch = v.object({
   kind: v.string(),

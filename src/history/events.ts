@@ -33,7 +33,7 @@ export const eventSchemas = {
     group: v.optional(v.string()),
     kind: v.picklist(['elected', 'truncation', 'caught-up']),
   }),
-  /** The commit index that each node last reported to `status`, at most twice a second. */
+  /** The commit index that each node last reported in a flat `status`, at most twice a second. */
   'commit-indexes': v.record(v.string(), v.number()),
   /**
    * A milestone was seen for the first time in the run: a node's status has the field
@@ -50,7 +50,7 @@ export const eventSchemas = {
   'node-crash': values.nodeCrash,
   /** A simulated service's node exited after SIGTERM. */
   shutdown: values.shutdown,
-  /** A node violated one of Raft's invariants for the first time. */
+  /** A node violated one of Raft's invariants, or a rule for any `status`, for the first time. */
   'broken-rule': values.brokenRule,
   /** A database driver raised an error outside any operation. */
   'driver-error': values.driverError,

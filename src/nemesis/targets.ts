@@ -91,9 +91,11 @@ export class TargetSelector<Choice extends string> {
       return { node: fallback };
     }
 
-    const leader = this.#knownLeader
-      ? this.#knownLeader()
-      : await cluster.view.awaitLeader(electionWaitMs * cluster.timeScale);
+    cluster.view.passTurn();
+    const leader =
+      this.#knownLeader && !cluster.view.hasSeveralLeaders
+        ? this.#knownLeader()
+        : await cluster.view.awaitLeader(electionWaitMs * cluster.timeScale);
     if (leader !== null) {
       return { node: leader };
     }

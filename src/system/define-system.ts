@@ -72,6 +72,9 @@ function* systemConflicts(definition: unknown): Iterable<string> {
     yield `upgradeTo: ${existingNodes} cannot be upgraded`;
   }
   yield* replacementConflicts(definition, existingNodes);
+  if (definition['isRaft'] !== undefined && (definition['status'] ?? definition['raftLibrary']) === undefined) {
+    yield "isRaft needs status, in which Raft's rules are checked";
+  }
   if (definition['raftLibrary'] !== undefined) {
     yield* libraryConflicts(definition, existingNodes);
   }
@@ -135,6 +138,9 @@ function* dependencyConflicts(name: string, dependency: Fields): Iterable<string
   yield* unusedProgramFields(dependency, `${path}.`);
   if (hasProgram(dependency) && port === undefined && !isWorker(dependency)) {
     yield `${path}.port is missing (or instances, for a worker)`;
+  }
+  if (dependency['isRaft'] !== undefined && dependency['status'] === undefined) {
+    yield `${path}.isRaft needs status, in which Raft's rules are checked`;
   }
   if (intervalMs !== undefined && (port ?? simulate ?? ready) !== undefined) {
     yield `${path}.intervalMs cannot be combined with port, ready or simulate`;

@@ -118,6 +118,7 @@ const dependency = objectOf<HookedDependency>({
   port: v.optional(port),
   instances: v.optional(positiveInteger),
   status: v.optional(aFunction),
+  isRaft: v.optional(v.literal(true, 'true')),
   intervalMs: v.optional(integerUpTo(60_000, '1 to 60000 milliseconds (runs are short, so shorten the real schedule)')),
   optional: v.optional(v.boolean('true or false')),
   prepare: v.optional(aFunction),
@@ -222,4 +223,5 @@ export const systemSchema = objectOf<SystemDefinition>({
   failoverMs: v.optional(duration),
   convergenceMs: v.optional(duration),
   noOpEntry: v.optional(v.boolean('true or false')),
+  isRaft: v.optional(v.literal(true, 'true')),
 });

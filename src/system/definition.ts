@@ -264,6 +264,12 @@ export interface SystemDefinition<Options extends string = string> {
    * and otherwise a warning. It needs `status` with both fields.
    */
   readonly noOpEntry?: boolean;
+  /**
+   * Declares that the nodes, or each of their groups, run Raft. A `term` or `commitIndex` in
+   * `status` then must not fall, and a term must survive a restart. `raftLibrary`, `raftTraces` and
+   * `noOpEntry: true` imply it.
+   */
+  readonly isRaft?: true;
 
   /** The functions that open a client for a node, keyed by workload. */
   readonly clients: SystemClients<Options>;
@@ -293,6 +299,8 @@ export interface Dependency
    * instances form a group, and the nodes owe service while a majority of them is healthy.
    */
   readonly status?: (node: TestedNode, cluster: ClusterInfo) => Promise<NodeStatus>;
+  /** Declares that a coordinator runs Raft, as the system's `isRaft` does. It needs `status`. */
+  readonly isRaft?: true;
   /**
    * Makes a worker a cron job: it runs to completion, and starts again this many milliseconds after
    * its last start, or at once if it took longer. At most 60,000, because runs are short. A job

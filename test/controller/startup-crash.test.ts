@@ -68,12 +68,12 @@ it.each([
   ['n1', 'settled'],
   [null, 'stuck'],
 ])('an overloaded host gets a second wait, which with the leader %s is %s', async (leader, outcome) => {
-  const view = { awaitFirstLeader: async () => leader, request: async () => ({ isLeader: false }) };
+  const system = { status: async ({ name }: { name: string }) => ({ isLeader: name === leader }) };
   const {
     run: starting,
     clock,
     machine,
-  } = fakeRun({ options: { recoveryTimeoutMs: 1000, system: { module: null } } }, { view });
+  } = fakeRun({ options: { recoveryTimeoutMs: 1000, system: { module: null } } }, { system });
   Object.assign(machine, { wasOverloaded: true });
   expect(await clock.drive(settle(starting, [leaderIsElected(starting)]))).toEqual({ outcome });
 });

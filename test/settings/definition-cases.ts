@@ -326,6 +326,8 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   noOpEntry: async ({ probe }) => {
     await expectUsageError(probe('noOpEntry: true'), 'Report `commitIndex` and `lastIndex`');
   },
+  // test/controller/groups.test.ts shows that it makes a difference.
+  isRaft: ({ probe }) => expectUsageError(probe('isRaft: true'), 'isRaft needs status'),
   convergenceMs: async ({ probe }) => {
     // The nodes do not replicate, so they never converge.
     const fields = `nodes: 2, convergenceMs: 2000, guarantees: () => ({ set: 'eventual' }), clients: { set: (node) => ({
@@ -403,6 +405,11 @@ export const dependencyCases: Readonly<Record<keyof HookedDependency, Case>> = {
     const values = (await expectVerdict(probe(coordinator), true)).history().map(({ value }) => value);
     expect(values).toContainEqual({ name: 'db', members: ['db-1', 'db-2', 'db-3'], quorum: 2, isCoordinator: true });
     expect(values).toContainEqual(expect.objectContaining({ node: 'db-2', group: 'db', role: 'leader' }));
+  },
+  isRaft: async ({ probe }) => {
+    await expectUsageError(probe(withDb('isRaft: true')), 'db.isRaft needs status');
+    const coordinator = withDb('instances: 2, isRaft: true, status: async () => ({ isLeader: true, term: 1 })');
+    expect(kinds(await probe(coordinator, '--time-limit 4'))).toContain('election-safety');
   },
   intervalMs: async ({ probe }) => {
     const job = withDb(

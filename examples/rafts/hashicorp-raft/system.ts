@@ -28,6 +28,7 @@ export default defineSystem({
   port: 8000,
   nodes: 3,
   survives: ['partition', 'kill', 'pause', 'power', 'network', 'transfer', 'membership'],
+  isRaft: true,
   status: (node) => node.get('/status'),
   actions: {
     snapshot: (node) => post(node, '/snapshot'),

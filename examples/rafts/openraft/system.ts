@@ -72,6 +72,7 @@ export default defineSystem({
       }
     },
   },
+  isRaft: true,
   status: (node) => call(node, '/status'),
   actions: {
     snapshot: (node) => call(node, '/snapshot'),

@@ -24,6 +24,7 @@ export default defineSystem({
   nodes: 3,
   // The library does not sync its journal, so it cannot survive power cuts.
   survives: ['partition', 'kill', 'pause'],
+  isRaft: true,
   status: (node) => node.get('/status'),
   clients: {
     // Followers forward writes to the leader.

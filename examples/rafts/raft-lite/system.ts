@@ -66,6 +66,7 @@ export default defineSystem({
   port: 8000,
   nodes: 3,
   survives: ['partition', 'kill', 'pause', 'power'],
+  isRaft: true,
   status: (node) => node.get('/status'),
   clients: {
     broadcast: (node) => ({

@@ -85,6 +85,7 @@ export default defineSystem({
   nodes: 3,
   minNodes: 1,
   survives: ['partition', 'kill', 'pause', 'power', 'network', 'transfer', 'membership'],
+  isRaft: true,
   status: (node) => node.get('/status'),
   actions: {
     snapshot: (node) => post(node, '/snapshot'),

@@ -56,7 +56,7 @@ const requiredConditions: Partial<Record<SettleCheck, { readonly name: string; r
  * If one of these conditions is unmet, it alone decides its check, since it may be the cause of
  * those after it and of all others. A half-done membership change can leave a node behind, say.
  */
-const causes = ['nodes-serve', 'action', 'commit-indexes', 'replacement'];
+const causes = ['nodes-serve', 'leaders', 'groups-serve', 'action', 'commit-indexes', 'replacement'];
 
 /** Returns the waits that belong to a check, in history order. */
 export function waitsOf(check: SettleCheck, history: readonly Operation[]): Wait[] {

@@ -24,10 +24,12 @@ export function checkReplicas(history: readonly Operation[], comparesBytes = fal
 
   const [first, second] = divergence.value.reports;
   const other = first.node === second.node ? 'earlier it had' : `${first.node} has`;
-  const indexes = recordOf(lastWait?.value.stats?.['indexes']);
+  const { group } = divergence.value;
+  const stats = lastWait?.value.stats;
+  const indexes = recordOf(recordOf(group === undefined ? stats : recordOf(stats?.['groups'])[group])['indexes']);
   const ending = new Set(Object.values(indexes)).size > 1 ? `; the run ended with ${formatIndexes(indexes)}` : '';
   const hint = comparesBytes ? '. If equal states may have different snapshots, set `raftLibrary.digest`' : '';
-  const sentence = `The replicas have diverged: at index ${divergence.value.index}, ${second.node} has the digest ${second.digest}, but ${other} ${first.digest}${ending}${hint}.`;
+  const sentence = `The replicas${group === undefined ? '' : ` of group ${group}`} have diverged: at index ${divergence.value.index}, ${second.node} has the digest ${second.digest}, but ${other} ${first.digest}${ending}${hint}.`;
   const nodes = [...new Set([second.node, first.node])];
   const anomaly = { kind: 'diverged', sentence, operations: [divergence.index], nodes };
   return { valid: false, reason: sentence, anomalies: [anomaly] };

@@ -18,6 +18,9 @@ interface Claim {
  */
 const pollingDelayNs = (rolePollMs + roleTimeoutMs) * 1e6;
 
+/** The topic of the warning that a flat status had several leaders before any fault. */
+export const severalLeadersTopic = 'several-leaders';
+
 /**
  * Warns if two nodes of a group claimed at the same time to be the leader of the same term, or both
  * claimed to lead without reporting a term. Leaders of different terms are normal, because a

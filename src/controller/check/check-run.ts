@@ -31,7 +31,7 @@ import { disruptionTest } from '../../checker/health/outages.ts';
 import { checkProgress } from '../../checker/health/progress.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
 import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
-import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
+import { severalLeadersTopic, twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { mask } from '../../checker/mask.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import { type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
@@ -233,8 +233,10 @@ function checkAllCrashes(history: readonly Operation[], origins: CrashOrigins | 
 
 function observedCaveats(history: readonly Operation[], results: Results): Caveat[] {
   const { anomalies, faults } = results;
-  const areTwoLeadersProven = anomalies.some(({ kind }) => kind === 'election-safety');
-  const twoLeaders = areTwoLeadersProven ? [] : twoLeaderWarnings(history);
+  const areTwoLeadersProven = anomalies.some(({ kind }) => kind === 'election-safety' || kind === 'two-leaders');
+  const notTried = eventsOf(history, 'not-tried').flatMap(({ value }) => value);
+  const areSeveralKnown = notTried.some((caveat) => typeof caveat !== 'string' && caveat.topic === severalLeadersTopic);
+  const twoLeaders = areTwoLeadersProven || areSeveralKnown ? [] : twoLeaderWarnings(history);
   const suspicious = lastEvent(history, 'node-logs')?.value.suspicious ?? [];
   const ofFaults = faults.flatMap(({ warnings = [] }) => warnings);
 
@@ -245,7 +247,7 @@ function observedCaveats(history: readonly Operation[], results: Results): Cavea
     ...settleWarnings(history),
     ...slowRecoveryWarnings(history),
     ...distinctBy(ofFaults, stringify),
-    ...eventsOf(history, 'not-tried').flatMap(({ value }) => value),
+    ...notTried,
   ];
 }
 

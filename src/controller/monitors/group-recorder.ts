@@ -2,30 +2,25 @@
 // use it holds. A key's holders are recorded just before an operation on it, if they have changed.
 // So a key costs one event, and one more pair whenever it is used after a move.
 
-import { UsageError } from '../../base/errors.ts';
 import type { Group, Groups } from '../../cluster/groups.ts';
 import { wholeCluster } from '../../cluster/reports.ts';
 import type { GroupValue } from '../../history/event-values.ts';
 import { recordEvent } from '../../history/events.ts';
 import { GroupTable } from '../../history/group-table.ts';
 import type { RecordOperation } from '../../history/operation.ts';
-import { clientBugCode } from '../../workload/client-bugs.ts';
 
 export class GroupRecorder {
   readonly #groups: Pick<Groups, 'all' | 'get'>;
   readonly #record: RecordOperation;
-  readonly #onBug: (error: UsageError) => void;
   readonly #table = new GroupTable();
   /** Each group that was ever recorded, as of the last `update`. */
   readonly #known = new Map<string, Group>();
   /** The keys that were looked up since then. */
   readonly #currentKeys = new Set<string>();
 
-  /** `onBug` is called if a `holds` throws, or returns no boolean. */
-  constructor(groups: Pick<Groups, 'all' | 'get'>, record: RecordOperation, onBug: (error: UsageError) => void) {
+  constructor(groups: Pick<Groups, 'all' | 'get'>, record: RecordOperation) {
     this.#groups = groups;
     this.#record = record;
-    this.#onBug = onBug;
   }
 
   /** Records each shard or coordinator that has changed. Call it after each poll. */
@@ -54,29 +49,11 @@ export class GroupRecorder {
     }
     for (const group of this.#known.values()) {
       const held = (key: string) => this.#table.holdersOf(key).includes(group.name);
-      const changed = due.filter((key) => this.#holds(group, key) !== held(key));
+      const changed = due.filter((key) => (group.holds?.(key) ?? false) !== held(key));
       if (changed.length > 0) {
         this.#write({ ...toValue(group), ...Object.groupBy(changed, (key) => (held(key) ? 'lost' : 'gained')) });
       }
     }
-  }
-
-  #holds({ name, holds }: Group, key: string): boolean {
-    let problem: string;
-    try {
-      const result: unknown = holds === undefined ? false : holds(key);
-      if (typeof result === 'boolean') {
-        return result;
-      }
-      // An async function may reject as well, which must not end the process.
-      Promise.resolve(result).catch(() => {});
-      problem = `it returned ${result instanceof Promise ? 'a promise' : String(result)} instead of true or false`;
-    } catch (thrown) {
-      problem = String(thrown);
-    }
-    const message = `bug in \`holds\` of the group ${name}, for the key ${key}: ${problem}`;
-    this.#onBug(new UsageError(clientBugCode, message, { remedy: "Fix `status` in the system's module." }));
-    return false;
   }
 
   #write(value: GroupValue): void {

@@ -18,6 +18,10 @@ import type { ReportedStatus } from '../../cluster/reports.ts';
 /** By default, a node has this long to apply a configuration that it has committed. */
 const defaultTimeoutMs = 10_000;
 
+export function disputeTimeoutMsOf(convergenceMs = 0): number {
+  return Math.max(defaultTimeoutMs, convergenceMs);
+}
+
 interface MemberMonitorDeps {
   readonly timeoutMs?: number | undefined;
   readonly createDeadline: (timeoutMs: number) => Deadline;
@@ -51,7 +55,7 @@ export class MemberMonitor {
 
   constructor(deps: MemberMonitorDeps) {
     this.#deps = deps;
-    this.timeoutMs = Math.max(defaultTimeoutMs, deps.timeoutMs ?? 0);
+    this.timeoutMs = disputeTimeoutMsOf(deps.timeoutMs);
   }
 
   get hasViolation(): boolean {

@@ -22,6 +22,7 @@ export class ReactionMonitor {
   readonly #clock: Pick<Clock, 'nowNs'>;
   readonly #record: RecordOperation;
   readonly #windowNs: number;
+  readonly #group: string | undefined;
   readonly #statuses = new Map<string, ReportedStatus>();
   readonly #commitIndexes = new Map<string, number>();
   readonly #behind = new Set<string>();
@@ -29,7 +30,8 @@ export class ReactionMonitor {
   #sample = { timeNs: Number.NEGATIVE_INFINITY, key: '' };
 
   /** `windowMs` must be longer than the usual time between two reports of a node. */
-  constructor(clock: Pick<Clock, 'nowNs'>, record: RecordOperation, windowMs: number) {
+  constructor(clock: Pick<Clock, 'nowNs'>, record: RecordOperation, windowMs: number, group?: string) {
+    this.#group = group;
     this.#clock = clock;
     this.#record = record;
     this.#windowNs = windowMs * 1e6;
@@ -56,8 +58,18 @@ export class ReactionMonitor {
     // run without a verdict.
     if (commitIndex !== undefined && Number.isFinite(commitIndex)) {
       this.#observeCommit(node, commitIndex);
-      this.#sampleCommits();
+      // Samples of each of many groups would outweigh the clients' operations.
+      if (this.#group === undefined) {
+        this.#sampleCommits();
+      }
     }
+  }
+
+  /** A node that has left the group does not fall behind. */
+  forget(node: string): void {
+    this.#statuses.delete(node);
+    this.#commitIndexes.delete(node);
+    this.#behind.delete(node);
   }
 
   #observeCommit(node: string, commitIndex: number): void {
@@ -89,6 +101,6 @@ export class ReactionMonitor {
   }
 
   #react(node: string, kind: EventValue<'reaction'>['kind']): void {
-    recordEvent(this.#record, 'reaction', { node, kind }, { node });
+    recordEvent(this.#record, 'reaction', { node, group: this.#group, kind }, { node });
   }
 }

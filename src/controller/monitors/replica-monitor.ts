@@ -2,12 +2,12 @@ import { stringify } from '../../base/stringify.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { awaitResponse } from '../../cluster/await-response.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { ReportedStatus } from '../../cluster/reports.ts';
+import { type ReportedStatus, wholeCluster } from '../../cluster/reports.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { AppliedState } from '../../system/node-status.ts';
 
-const intervalMs = 1000;
+export const digestIntervalMs = 1000;
 /**
  * The pause before a node's next digest is fetched, as a multiple of the time that its last digest
  * took. This limits the extra load.
@@ -23,6 +23,7 @@ const digestTimeoutMs = 10_000;
 export class ReplicaMonitor {
   readonly #cluster: Cluster;
   readonly #record: RecordOperation;
+  readonly #group: string | undefined;
   /** The first report of each index. */
   readonly #reports = new Map<number, { readonly node: string; readonly digest: string }>();
   /** For each node, the earliest time at which to fetch its next digest. */
@@ -36,7 +37,8 @@ export class ReplicaMonitor {
   #hasDiverged = false;
   #isStopped = false;
 
-  constructor(cluster: Cluster, record: RecordOperation) {
+  constructor(cluster: Cluster, record: RecordOperation, group = wholeCluster) {
+    this.#group = group === wholeCluster ? undefined : group;
     this.#cluster = cluster;
     this.#record = record;
   }
@@ -51,13 +53,17 @@ export class ReplicaMonitor {
 
   /**
    * Compares the digest in a polled status. `status.applied` is either the index and digest, or a
-   * function that fetches them. Calls of such a function are rate-limited.
+   * function that fetches them. Calls of such a function are rate-limited, and need `mayFetch`.
    */
-  observe(status: ReportedStatus): void {
+  observe(status: ReportedStatus, mayFetch = true): void {
     const { node, applied } = status;
     const nowMs = () => this.#cluster.clock.nowNs() / 1e6;
     const startMs = nowMs();
-    if (applied === undefined || (typeof applied === 'function' && startMs < (this.#dueMs.get(node) ?? 0))) {
+    if (applied === undefined) {
+      return;
+    }
+    this.nodes.add(node);
+    if (typeof applied === 'function' && (!mayFetch || startMs < (this.#dueMs.get(node) ?? 0))) {
       return;
     }
 
@@ -66,7 +72,7 @@ export class ReplicaMonitor {
       // Round up to a whole second, so that the nodes are asked together, and are likely to be at
       // the same index.
       const restedMs = nowMs() + Math.min(digestTimeoutMs, pausePerLatency * (nowMs() - startMs));
-      this.#dueMs.set(node, (Math.floor(restedMs / intervalMs) + 1) * intervalMs);
+      this.#dueMs.set(node, (Math.floor(restedMs / digestIntervalMs) + 1) * digestIntervalMs);
     });
   }
 
@@ -99,7 +105,7 @@ export class ReplicaMonitor {
     const first = this.#reports.getOrInsert(index, { node, digest });
     if (first.digest !== digest) {
       this.#hasDiverged = true;
-      recordEvent(this.#record, 'divergence', { index, reports: [first, { node, digest }] });
+      recordEvent(this.#record, 'divergence', { group: this.#group, index, reports: [first, { node, digest }] });
     } else if (first.node !== node) {
       for (const agreeing of [first.node, node]) {
         this.agreedIndexes.set(agreeing, Math.max(index, this.agreedIndexes.get(agreeing) ?? 0));

@@ -4,14 +4,13 @@
 
 import { rolePollMs } from '../../checker/health/fault-coverage.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { minPollMs, type ReportedStatus, statusIn, wholeCluster } from '../../cluster/reports.ts';
+import { minPollMs, type Poll, type ReportedStatus, statusIn, wholeCluster } from '../../cluster/reports.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { NodeStatus } from '../../system/node-status.ts';
 import type { Run } from '../run-state.ts';
 import { ReactionMonitor } from './reaction-monitor.ts';
-import type { StatusRules } from './status-rules.ts';
 
 /**
  * A commit index is recorded once it has stood still for this long. Recording each change
@@ -40,37 +39,56 @@ export function watchTriggers(cluster: Cluster, record: RecordOperation): () => 
  * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
  * because their roles can be read from the traces.
  *
- * The responses also go to `rules`, which checks Raft's invariants on them, and to the parts of the
- * run that compare the replicas and the members. Returns a function that stops the polling.
+ * Each response also goes to the monitors of all groups that the node is in. Returns a function
+ * that stops the polling.
  */
-export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<void> {
-  const { cluster, record, replicas, members } = run;
-  const observeSnapshots = watchSnapshots(record);
+export function watchRoles(run: Run): () => Promise<void> {
+  const { groups } = run.cluster;
   const roundMs = run.options.source === 'random' ? episodeRoundMs : undefined;
-  const reactions = new ReactionMonitor(
-    cluster.clock,
-    record,
-    Math.max(cluster.groups.minPauseMs, roundMs ?? 0) + minPollMs,
-  );
-  const observeRole = roleRecorder(record, { recordsCommits: rules !== null });
-  const rulesDueNs = new Map<string, number>();
-
-  const roleRecorders = new Map<string, ReturnType<typeof roleRecorder>>();
+  const windowMs = Math.max(groups.minPauseMs, roundMs ?? 0) + minPollMs;
+  const reached = new Set<string>();
+  const watchers = new Map<string, GroupWatcher>();
+  const watcherOf = (name: string) =>
+    watchers.getOrInsertComputed(name, () => watchGroup(run, name, windowMs, reached));
+  const groupsByNode = new Map<string, ReadonlySet<string>>();
 
   run.groupRecorder.update();
-  return cluster.groups.watch(({ node, report, incarnation, sentNs, pauseMs }) => {
+  return groups.watch((poll) => {
     run.groupRecorder.update();
-    const names = cluster.groups.groupsOf(node);
-    for (const group of names.filter((name) => name !== wholeCluster)) {
-      const observe = roleRecorders.getOrInsertComputed(group, () =>
-        roleRecorder(record, { recordsCommits: false, group }),
-      );
-      observe(node, statusIn(group, report), pauseMs);
+    const names = new Set(groups.groupsOf(poll.node));
+    const left = groupsByNode.get(poll.node)?.difference(names) ?? [];
+    groupsByNode.set(poll.node, names);
+    for (const name of names) {
+      watcherOf(name).observe(poll);
     }
-    if (!names.includes(wholeCluster)) {
-      return;
+    for (const name of left) {
+      watchers.get(name)?.leave(poll);
+      // A later group of this name may begin again with term 1 and index 1.
+      if (groups.get(name).members.length === 0) {
+        watchers.delete(name);
+        run.groupMonitors.forget(name);
+      }
     }
-    const status = statusIn(wholeCluster, report);
+  }, roundMs);
+}
+
+interface GroupWatcher {
+  observe(poll: Poll): void;
+  /** Takes the first poll of a node that is no longer in the group. */
+  leave(poll: Poll): void;
+}
+
+function watchGroup(run: Run, name: string, windowMs: number, reached: Set<string>): GroupWatcher {
+  const { cluster, record, groupMonitors } = run;
+  const { rules, replicas, members, isRaft } = groupMonitors.of(name);
+  const group = name === wholeCluster ? undefined : name;
+  const reactions = new ReactionMonitor(cluster.clock, record, windowMs, group);
+  const observeRole = roleRecorder(record, { recordsCommits: rules !== null, group, isRaft });
+  const observeSnapshots = watchSnapshots(record, reached);
+  const rulesDueNs = new Map<string, number>();
+
+  const observe = ({ node, report, incarnation, sentNs, pauseMs }: Poll): void => {
+    const status = statusIn(name, report);
     if (status !== null && incarnation !== null) {
       // `StatusRules` measures its grace periods in polls, so feed it at a fixed, slower rate.
       if (sentNs >= (rulesDueNs.get(node) ?? 0)) {
@@ -78,19 +96,30 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
         rules?.add(status, incarnation, cluster.clock.nowNs());
       }
       reactions.observeStatus(status);
-      replicas.observe(status);
+      replicas.observe(status, groupMonitors.isDigestDue(name));
     }
     observeRole(node, status, pauseMs);
-    members.observe(node, status);
+    members.observe(node, cluster.groups.get(name).members.includes(node) ? status : null);
     observeSnapshots(node, status);
-  }, roundMs);
+  };
+  const leave = ({ node, report, pauseMs }: Poll): void => {
+    rules?.forget(node);
+    reactions.forget(node);
+    members.observe(node, null);
+    // This ends its claim to lead.
+    observeRole(node, statusIn(name, report), pauseMs);
+  };
+  return { observe, leave };
+}
+
+interface RoleOptions {
+  readonly recordsCommits: boolean;
+  readonly group: string | undefined;
+  readonly isRaft: boolean;
 }
 
 /** Returns a function that turns polls into `node-role` events, unless they say nothing new. */
-function roleRecorder(
-  record: RecordOperation,
-  { recordsCommits, group }: { readonly recordsCommits: boolean; readonly group?: string },
-) {
+function roleRecorder(record: RecordOperation, { recordsCommits, group, isRaft }: RoleOptions) {
   const recorded = new Map<string, NodeRole>();
   // Each node's latest commit index, and the sum of the pauses of the polls that have repeated it.
   const commits = new Map<string, { readonly commitIndex: number | null; readonly unchangedMs: number }>();
@@ -108,9 +137,9 @@ function roleRecorder(
     const hasChanged = role !== last?.role || term !== last.term;
     const hasStalled = unchangedMs >= stalledMs && commitIndex !== last?.commitIndex;
     if (hasChanged || (recordsCommits && hasStalled)) {
-      const value = { node, group, role, term, commitIndex };
-      recorded.set(node, value);
-      recordEvent(record, 'node-role', recordsCommits && term !== null ? value : { node, group, role, term }, { node });
+      const value = { node, group, role, term, isRaft: isRaft ? undefined : (false as const) };
+      recorded.set(node, { ...value, commitIndex });
+      recordEvent(record, 'node-role', recordsCommits && term !== null ? { ...value, commitIndex } : value, { node });
     }
   };
 }
@@ -128,10 +157,12 @@ function roleOf(status: ReportedStatus | null): NodeRole['role'] {
  * has caught up by installing one (`catch-up`).
  *
  * A catch-up is inferred if a node's log ended before another node's snapshot index, and its own
- * snapshot index is now past that end.
+ * snapshot index is now past that end. The groups of a run share `reached`.
  */
-export function watchSnapshots(record: RecordOperation): (node: string, status: Partial<NodeStatus> | null) => void {
-  const reached = new Set<string>();
+export function watchSnapshots(
+  record: RecordOperation,
+  reached = new Set<string>(),
+): (node: string, status: Partial<NodeStatus> | null) => void {
   const behind = new Set<string>();
   const logEnds = new Map<string, number>();
   let maxSnapshotIndex = 0;

@@ -41,6 +41,7 @@ interface Series {
 export class StatusRules {
   readonly #onViolation: (violation: RuleViolation) => void;
   readonly #keepsTerms: () => boolean;
+  readonly #isRaft: boolean;
   readonly #violated = new Set<string>();
   readonly #series = new Map<string, Series>();
   readonly #termSeenNs = new Map<number, number>();
@@ -53,9 +54,10 @@ export class StatusRules {
 
   /**
    * Calls `onViolation` at most once per rule. `keepsTerms` says whether a node that restarts must
-   * still know its term.
+   * still know its term. Unless the group `isRaft`, only two leaders of one term are a violation.
    */
-  constructor(onViolation: (violation: RuleViolation) => void, keepsTerms: () => boolean) {
+  constructor(onViolation: (violation: RuleViolation) => void, keepsTerms: () => boolean, isRaft = true) {
+    this.#isRaft = isRaft;
     this.#onViolation = onViolation;
     this.#keepsTerms = keepsTerms;
   }
@@ -99,6 +101,12 @@ export class StatusRules {
     if (isLeader && (!isLate || series.repeats >= lagPolls)) {
       this.#checkLeader(status);
     }
+  }
+
+  /** A node that has left the group may return with an empty log. */
+  forget(node: string): void {
+    this.#series.delete(node);
+    this.#storedTerms.delete(node);
   }
 
   /** Returns the node's current series, which is a new one if the node may have restarted. */
@@ -158,6 +166,9 @@ export class StatusRules {
 
   #report(violation: RuleViolation | null): void {
     if (violation === null || this.#violated.has(violation.rule)) {
+      return;
+    }
+    if (!this.#isRaft && violation.rule !== 'election-safety') {
       return;
     }
     this.#violated.add(violation.rule);

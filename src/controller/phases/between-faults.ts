@@ -3,9 +3,11 @@
 
 import { deadlineAfter, sleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import { earlyEnds } from '../../history/early-end.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
+import { groupsAreLed, hasNamedGroups } from '../settle/groups-serve.ts';
 import { commitIndexesAdvance, leaderCommitsItsLog, membersAgree } from '../settle/replicas.ts';
 import { type Condition, type Poll, settle } from '../settle/settle.ts';
 
@@ -13,9 +15,10 @@ const pollMs = 100;
 const maxWaitUnderLoadMs = 500;
 
 /**
- * Waits until the leader commits its log, lagging followers advance, the nodes agree on the
- * members, and writes succeed. Resolves to true if that times out, and nothing such as another
- * fault explains it. `isCaughtUp` says that the caller has seen all nodes commit one leader's log.
+ * Waits until each group has a leader that commits its log, lagging followers advance, the nodes
+ * agree on the members, and writes succeed. Resolves to true if that times out, and nothing such as
+ * another fault explains it. `isCaughtUp` says that the caller has seen all members of the group in
+ * focus commit one leader's log.
  */
 export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean> {
   const { cluster, clients } = run;
@@ -44,8 +47,11 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
   const isStuckOn = async (condition: Condition, onGaps = findExcuse) =>
     (await settle(run, [condition], { isInterim: true, onGaps })).outcome === 'stuck';
 
-  let isStuck = !isCaughtUp && (await isStuckOn(leaderCommitsItsLog(run), pauseLoad));
-  isStuck ||= !isCaughtUp && (await isStuckOn(commitIndexesAdvance(run), pauseLoad));
+  const isUnseen = (group: string) => !isCaughtUp || group !== cluster.view.group;
+  const hasUnseen = cluster.groups.all.some(({ name }) => isUnseen(name));
+  let isStuck = hasNamedGroups(run) && (await isStuckOn({ ...groupsAreLed(run), check: null }));
+  isStuck ||= hasUnseen && (await isStuckOn(leaderCommitsItsLog(run, isUnseen), pauseLoad));
+  isStuck ||= hasUnseen && (await isStuckOn(commitIndexesAdvance(run, isUnseen), pauseLoad));
   isStuck ||= await isStuckOn(membersAgree(run, servingNodes(cluster), isDisturbed), pauseLoad);
   clients.restrict(null);
   isStuck ||= await isStuckOn(writesSucceed(run, isCaughtUp));
@@ -64,7 +70,8 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
 function writesSucceed({ cluster, options, writes }: Run, isCaughtUp: boolean): Condition {
   const nodesToAsk = isCaughtUp || cluster.system.status === undefined ? [] : servingNodes(cluster);
   const poll = async (): Promise<Poll> => {
-    const haveAllResponded = (await cluster.view.statuses(nodesToAsk)).length === nodesToAsk.length;
+    const haveAllResponded =
+      (await cluster.groups.view(wholeCluster).statuses(nodesToAsk)).length === nodesToAsk.length;
     const gaps = haveAllResponded && !writes.areStalled() ? [] : [{ sentence: 'Writes or status requests fail.' }];
     return { gaps, evidence: 'certain', awaited: 'writes to succeed again' };
   };

@@ -9,6 +9,7 @@ import { finishReplacement } from '../../nemesis/faults/replacement.ts';
 import type { Run } from '../run-state.ts';
 import { actionsWorkAgain } from '../settle/actions.ts';
 import { settleFinalChecks } from '../settle/final-checks.ts';
+import { deadKeysAreServed, groupConditions } from '../settle/groups-serve.ts';
 import { loadIsServed } from '../settle/load.ts';
 import { nodesServe, replacementFailed } from '../settle/nodes-serve.ts';
 import { settleReads } from '../settle/reads.ts';
@@ -26,6 +27,8 @@ export type FinalPhase = (run: Run) => Promise<boolean>;
 export async function recovery(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   run.context.onPhase('recovering');
+  // The operator's actions, which later phases repeat, are not for a coordinator.
+  cluster.groups.resetFocus();
 
   // Do not wait for pending operations yet. Recovery is tested with new operations, so pending ones
   // that succeed do not count.
@@ -67,7 +70,7 @@ export async function readsBeforeClosing(run: Run): Promise<boolean> {
 /** Resumes the load until a long streak of operations is served without a failure. */
 export async function closingLoad(run: Run): Promise<boolean> {
   run.context.onPhase('closing load');
-  const isServed = await settleWithin(run, 'closing', [loadIsServed(run)]);
+  const isServed = await settleWithin(run, 'closing', [loadIsServed(run), ...deadKeysAreServed(run)]);
   await run.rethrowWorkloadFailure();
   // Read again even after a failure, or the checkers could report the new writes as lost.
   return (await finalReads(run)) && isServed;
@@ -128,7 +131,7 @@ async function readFinalState(run: Run): Promise<FinalState> {
     await settle(run, [commitIndexesCatchUp(run, nodes)], { onGaps: () => convergence });
   }
   // The report of a divergence says at which indexes the replicas ended.
-  if (!doReplicasAgree && run.replicas.hasDiverged) {
+  if (!doReplicasAgree && run.groupMonitors.hasDiverged) {
     await settle(run, [digestsAgree(run, nodes)]);
   }
 
@@ -149,13 +152,17 @@ function isComplete({ cluster, recoveredNodes, interrupt }: Run, state: FinalSta
   return state === 'complete' && recoveredNodes.length === servingNodes(cluster).length && !interrupt.requested;
 }
 
-/** Waits until the nodes serve clients, and sets `run.recoveredNodes`. */
+/** Waits until the nodes and the groups serve clients, and sets `run.recoveredNodes`. */
 async function settleNodes(run: Run, after: 'faults' | 'restart'): Promise<void> {
   // A fault may have been in the middle of replacing a node. Finishing that is part of healing, so
   // the recovery timeout starts afterwards.
   const unreplaced = await finishReplacement(run.cluster, run.recoveryDeadline());
   const replacement = unreplaced === undefined ? [] : [replacementFailed(unreplaced)];
-  await settleWithin(run, 'recovery', [nodesServe(run, after, unreplaced?.node), ...replacement]);
+  await settleWithin(run, 'recovery', [
+    nodesServe(run, after, unreplaced?.node),
+    ...replacement,
+    ...groupConditions(run),
+  ]);
 }
 
 /** Settles, and marks that time in the history, so that checkers know where final reads begin. */

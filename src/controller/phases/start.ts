@@ -10,14 +10,12 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { ClusterMetadata } from '../../cluster/cluster.ts';
 import { crashedAtStart } from '../../cluster/startup.ts';
 import { beginEvent, endEvent, eventsOf, recordEvent } from '../../history/events.ts';
-import { formatNemesis, isInjectable, keepsData } from '../../nemesis/spec.ts';
+import { formatNemesis, isInjectable } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { coordinatorsOf, workersOf } from '../../system/dependencies.ts';
-import { observerHooksOf } from '../../system/observer.ts';
 import { interruptedError } from '../harness-failure.ts';
 import { rulesOf } from '../kinds.ts';
 import { watchRoles, watchTriggers } from '../monitors/role-monitor.ts';
-import { StatusRules } from '../monitors/status-rules.ts';
 import type { RunContext } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
 import { requireWorkingClients } from '../settle/nodes-serve.ts';
@@ -74,8 +72,10 @@ export async function startCluster(run: Run): Promise<boolean> {
     // Wait for the probe (node/probe) in each node, which reports the node's status.
     await requireProbes(run);
   }
-  const isLeaderless =
-    hasAnyStatus(cluster.system) && (await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt));
+  const isLeaderless = hasAnyStatus(cluster.system) && (await electionTimesOut(run));
+  if (run.hasWorkloadFailed) {
+    return run.workloadFailure;
+  }
   await requireLogIndexes(cluster);
   if (interrupt.requested) {
     return false;
@@ -151,24 +151,10 @@ export function startMonitors(run: Run): void {
   const areRolesTraced =
     capabilitiesOf(cluster).seesEvents && observer?.traces !== undefined && observer.traceFile === undefined;
   if (hasAnyStatus(cluster.system) && !areRolesTraced) {
-    // Also check Raft's invariants on the polled statuses, unless the system's observer checks them
-    // from inside the nodes, which is more precise.
-    const rules = observerHooksOf(cluster.system).createMonitor === undefined ? createStatusRules(run) : null;
-    run.onClose(watchRoles(run, rules));
+    run.onClose(watchRoles(run));
   } else {
     run.onClose(watchTriggers(cluster, run.record));
   }
-}
-
-/**
- * Creates the check of Raft's invariants on polled statuses. A node must remember its term after a
- * restart only if the system's data survives a kill, and no fault wipes or damages that data.
- */
-function createStatusRules(run: Run): StatusRules {
-  const { system, nemeses } = run.options;
-  const isDurable = keepsData(run.cluster.system, system.options, nemeses);
-  const keepsTerms = () => isDurable && run.damagedNodes.size === 0;
-  return new StatusRules((violation) => recordViolation(run, violation), keepsTerms);
 }
 
 function recordViolation({ record }: Run, violation: RuleViolation): void {
@@ -188,6 +174,8 @@ export async function verifyClients(run: Run): Promise<void> {
     await requireWorkingClients(run, deadline);
   } catch (error) {
     if (!interrupt.requested) {
+      // A malformed status may have ended the wait.
+      await run.rethrowWorkloadFailure();
       throw error;
     }
   }

@@ -10,12 +10,14 @@ import { redact } from '../../base/secrets/secrets.ts';
 import { lastOutputLine } from '../../checker/verdict.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { areAllVoters, restoreMembership } from '../../cluster/membership.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import { isUnsent } from '../../history/operation-traits.ts';
 import type { UnfinishedReplacement } from '../../nemesis/faults/replacement.ts';
 import type { Completion } from '../../system/tested-node.ts';
 import { clientBugCode, typeErrorCode } from '../../workload/client-bugs.ts';
 import { type CrashState, survivorTimeoutMs } from '../monitors/crash-monitor.ts';
 import type { Run } from '../run-state.ts';
+import { groupsAreLed, hasNamedGroups } from './groups-serve.ts';
 import { findDownLinks, requireWorkingHarness } from './harness.ts';
 import { describeOutage, type SilentNode } from './outage.ts';
 import { type Condition, inDoubt, type Poll } from './settle.ts';
@@ -124,6 +126,8 @@ class Recovery {
     if (crashLooping.length === 0 && (isExcused || (silent.length === 0 && !lacksVoters))) {
       return { ...common, ...this.#describeSuccess() };
     }
+    const whole = cluster.groups.view(wholeCluster);
+    const askedNodes = whole.hasStatus && !cluster.groups.isSharded ? nodes : [];
     const outage = describeOutage({
       since: this.#describeStart(),
       timeoutMs: run.options.recoveryTimeoutMs,
@@ -131,8 +135,9 @@ class Recovery {
       crashLooping,
       lacksVoters,
       exitedMajority: run.crashes.isClusterDead ? run.crashes.exitedNodes : [],
-      askedNodes: cluster.view.hasStatus ? nodes : [],
-      statuses: await cluster.view.statuses(),
+      askedNodes,
+      statuses: await whole.statuses(askedNodes),
+      unledGroups: hasNamedGroups(run) ? (await groupsAreLed(run).poll(this.#deadline)).summary : undefined,
     });
     return { ...common, ...outage };
   }
@@ -199,7 +204,8 @@ class Recovery {
       // A redirect to the leader shows only that this node is alive. Whether it catches up is
       // checked later by its commit index, so note the node if it reports none.
       const isRedirected = last.node !== undefined;
-      if (isRedirected && (await cluster.view.status(node))?.commitIndex === undefined) {
+      const [group = wholeCluster] = cluster.groups.groupsOf(node);
+      if (isRedirected && (await cluster.groups.view(group).status(node))?.commitIndex === undefined) {
         this.#redirecting.push(node);
       }
       this.#answeredAfterMs[node] = this.#elapsedMs();

@@ -33,6 +33,8 @@ export interface Outage {
   /** The nodes that were asked for their status after the wait, and the responses. */
   readonly askedNodes: readonly string[];
   readonly statuses: readonly ReportedStatus[];
+  /** Says in a clause which shards or coordinators lack their leader, if any do. */
+  readonly unledGroups?: string | undefined;
 }
 
 export function describeOutage(outage: Outage): Observation {
@@ -44,7 +46,9 @@ export function describeOutage(outage: Outage): Observation {
 
   const [leader] = statuses.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
   const cause =
-    (leader && (describeLag(outage, leader) ?? describeMembershipChange(outage, leader))) ?? sharedError(silent);
+    (leader && (describeLag(outage, leader) ?? describeMembershipChange(outage, leader))) ??
+    outage.unledGroups ??
+    sharedError(silent);
   const summary = describeFailure(outage) + (cause === null ? '' : `: ${cause}`);
   const advice = silent.some(({ code }) => code === 'refused') ? [declinedAdvice] : [];
   const sentence = [`${summary}.`, ...describeStatuses(outage), ...describeLastErrors(silent), ...advice].join(' ');

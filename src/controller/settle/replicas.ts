@@ -1,12 +1,15 @@
 // The conditions that the nodes' `status` decides. Clients alone would miss a stuck node that
-// forwards or redirects its requests.
+// forwards or redirects its requests. Each is written for one group, and holds in all.
 
 import { formatList } from '../../base/format.ts';
 import { describeBehind } from '../../checker/health/liveness.ts';
 import { formatIndexes } from '../../checker/health/replicas.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import type { ReportedStatus } from '../../cluster/reports.ts';
+import type { ClusterView } from '../../cluster/view.ts';
+import { disputeTimeoutMsOf } from '../monitors/member-monitor.ts';
 import type { Run } from '../run-state.ts';
+import { type GroupFilter, inEachGroup, membersAmong } from './each-group.ts';
 import type { Condition, Poll } from './settle.ts';
 import { replicationTimeoutMsOf } from './timeouts.ts';
 
@@ -18,12 +21,22 @@ export function replicaConditions(run: Run, nodes: readonly string[]): Condition
 /** Every node that reports a commit index reaches the highest index of the first poll. */
 export function commitIndexesCatchUp(run: Run, nodes: readonly string[]): Condition {
   const timeoutMs = replicationTimeoutMsOf(run.options);
+  const poll = inEachGroup(run, (view) => pollCatchUp(view, () => membersAmong(run, view, nodes), timeoutMs));
+  return { name: 'commit-indexes', check: 'recovery', timeoutMs, poll };
+}
+
+function pollCatchUp(view: ClusterView, members: () => readonly string[], timeoutMs: number): Condition['poll'] {
   const behind = new Map<string, number>();
   let goal: number | undefined;
   let progress = 0;
 
-  const poll = async (): Promise<Poll> => {
-    const indexes = await fetchCommitIndexes(run, goal === undefined ? nodes : [...behind.keys()]);
+  return async () => {
+    const statuses = await view.statuses(goal === undefined ? members() : [...behind.keys()]);
+    const stayed = withoutLeavers(members(), statuses);
+    const indexes = commitIndexesOf(statuses.filter(({ node }) => stayed.includes(node)));
+    for (const node of behind.keys().filter((each) => !stayed.includes(each))) {
+      behind.delete(node);
+    }
     const isAnySilent = indexes.size < behind.size;
     goal ??= Math.max(...indexes.values());
     for (const [node, index] of indexes) {
@@ -36,39 +49,50 @@ export function commitIndexesCatchUp(run: Run, nodes: readonly string[]): Condit
     }
     return { ...describeLag([...behind], goal, timeoutMs), progress, ...(isAnySilent && { excuse: 'unresponsive' }) };
   };
-  return { name: 'commit-indexes', check: 'recovery', timeoutMs, poll };
 }
 
 /**
  * Every node that is behind the leader at the first poll advances its commit index. That is enough
  * between faults, where waiting for a slow node to catch up would use up the run's time.
  */
-export function commitIndexesAdvance(run: Run): Condition {
+export function commitIndexesAdvance(run: Run, includes?: GroupFilter): Condition {
   const timeoutMs = replicationTimeoutMsOf(run.options);
+  const poll = inEachGroup(run, (view) => pollAdvance(view, timeoutMs), includes);
+  return { name: 'commit-indexes', check: 'recovery', timeoutMs, poll };
+}
+
+function pollAdvance(view: ClusterView, timeoutMs: number): Condition['poll'] {
   let behind: (readonly [string, number])[] | undefined;
   let goal: number | undefined;
 
-  const poll = async (): Promise<Poll> => {
-    goal ??= (await run.cluster.view.leaderStatus())?.commitIndex ?? 0;
-    const indexes = await fetchCommitIndexes(run, behind?.map(([node]) => node) ?? servingNodes(run.cluster));
-    behind = (behind ?? [...indexes]).filter(([node, index]) => index < goal! && indexes.get(node) === index);
+  return async () => {
+    goal ??= (await view.leaderStatus())?.commitIndex ?? 0;
+    const indexes = commitIndexesOf(await view.statuses(behind?.map(([node]) => node)));
+    behind = (behind ?? [...indexes]).filter(
+      ([node, index]) => index < goal! && indexes.get(node) === index && view.members.includes(node),
+    );
     return describeLag(behind, goal, timeoutMs);
   };
-  return { name: 'commit-indexes', check: 'recovery', timeoutMs, poll };
 }
 
 /**
  * Without any write, the leader commits the entries that it has inherited. Until then, nodes may
  * not deliver what was acknowledged. Only a system with `noOpEntry` owes that, and others get one
- * warning.
+ * warning. A coordinator cannot state `noOpEntry`, and is left out.
  */
-export function leaderCommitsItsLog(run: Run): Condition {
+export function leaderCommitsItsLog(run: Run, includes?: GroupFilter): Condition {
   const timeoutMs = replicationTimeoutMsOf(run.options);
+  const isAsked = (name: string) => !run.cluster.groups.get(name).isCoordinator && includes?.(name) !== false;
+  const poll = inEachGroup(run, (view) => pollLeaderCommits(run, view, timeoutMs), isAsked);
+  return { name: 'leader-commits', check: 'recovery', timeoutMs, poll };
+}
+
+function pollLeaderCommits(run: Run, view: ClusterView, timeoutMs: number): Condition['poll'] {
   const isOwed = run.cluster.system.noOpEntry === true;
   let first: ReportedStatus | null = null;
 
-  const poll: Condition['poll'] = async (deadline) => {
-    const leader = run.needsWriteToCommit ? null : await run.cluster.view.leaderStatus();
+  return async (deadline) => {
+    const leader = run.needsWriteToCommit ? null : await view.leaderStatus();
     first ??= leader;
     // Other conditions are about a cluster without a lasting leader.
     if (leader === null || leader.node !== first?.node || leader.term !== first.term) {
@@ -89,15 +113,18 @@ export function leaderCommitsItsLog(run: Run): Condition {
     const gaps = [{ kind: 'not-converged', sentence, nodes: [node] }];
     return { gaps, summary, progress: commitIndex, awaited: `${node} to commit its log` };
   };
-  return { name: 'leader-commits', check: 'recovery', timeoutMs, poll };
 }
 
 const lazyCommitWarning =
   'a leader did not commit its whole log while no client wrote, so acknowledged writes may be invisible after an election; if each new leader should append a no-op entry, set `noOpEntry: true` to make this a failure';
 
-/** Omits the nodes that do not respond, or report no commit index. */
-async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): Promise<Map<string, number>> {
-  const statuses = await cluster.view.statuses(nodes);
+/** A node that has left a group owes it nothing. A silent one may still be in it. */
+function withoutLeavers(members: readonly string[], statuses: readonly ReportedStatus[]): string[] {
+  return members.filter((member) => !statuses.some(({ node, isOutside }) => node === member && isOutside));
+}
+
+/** Omits the nodes that report no commit index. */
+function commitIndexesOf(statuses: readonly ReportedStatus[]): Map<string, number> {
   return new Map(statuses.flatMap(({ node, commitIndex }) => (commitIndex == null ? [] : [[node, commitIndex]])));
 }
 
@@ -124,18 +151,26 @@ const maxDigestRetries = 20;
  * have first responded. `ReplicaMonitor` compares the digests, and records it if two differ. A node
  * whose status has no digest at present is left out, with a warning.
  */
-export function digestsAgree({ cluster, replicas, options }: Run, allNodes: readonly string[]): Condition {
-  const timeoutMs = replicationTimeoutMsOf(options);
-  const reporting = allNodes.filter((node) => replicas.nodes.has(node));
+export function digestsAgree(run: Run, nodes: readonly string[]): Condition {
+  const timeoutMs = replicationTimeoutMsOf(run.options);
+  const poll = inEachGroup(run, (view) => pollDigests(run, view, membersAmong(run, view, nodes), timeoutMs));
+  return { name: 'digests', check: 'replicas', timeoutMs, poll };
+}
+
+function pollDigests(run: Run, view: ClusterView, members: readonly string[], timeoutMs: number): Condition['poll'] {
+  const { replicas } = run.groupMonitors.of(view.group);
+  let reporting = members.filter((node) => replicas.nodes.has(node));
   let nodes = reporting;
   const indexes: Record<string, number> = {};
   const errors = new Map<string, string>();
   let goal = 0;
 
   const compare = async (node: string): Promise<void> => {
-    const status = await cluster.view.status(node);
+    const status = await view.status(node);
     const index = status && (await replicas.compare(status));
-    if (status !== null && status.applied === undefined) {
+    const hasLeft = status?.isOutside === true || !view.members.includes(node);
+    if (hasLeft || (status !== null && status.applied === undefined)) {
+      reporting = reporting.filter((other) => other !== node || !hasLeft);
       nodes = nodes.filter((other) => other !== node);
       errors.delete(node);
       delete indexes[node];
@@ -150,7 +185,7 @@ export function digestsAgree({ cluster, replicas, options }: Run, allNodes: read
   const findUncompared = () =>
     nodes.filter((node) => nodes.length > 1 && (replicas.agreedIndexes.get(node) ?? -1) < goal);
 
-  const poll = async (): Promise<Poll> => {
+  return async () => {
     const isGoalKnown = Object.keys(indexes).length === nodes.length;
     await Promise.all(nodes.map(compare));
     goal = isGoalKnown ? goal : Math.max(0, ...Object.values(indexes));
@@ -192,7 +227,6 @@ export function digestsAgree({ cluster, replicas, options }: Run, allNodes: read
       ...(nodes.length < 2 && { summary: sentence, untested: true }),
     };
   };
-  return { name: 'digests', check: 'replicas', timeoutMs, poll };
 }
 
 function describeUncompared(nodes: readonly string[]): string | undefined {
@@ -217,22 +251,28 @@ function describeAgreement(nodeCount: number, hasDiverged: boolean): string | un
  * The nodes report the same members. This only gives `MemberMonitor` the time to decide a dispute,
  * which it records as a violation. While `isDisturbed`, nodes may rightly disagree.
  */
-export function membersAgree(
-  { cluster, members }: Run,
-  nodes: readonly string[],
-  isDisturbed = () => false,
-): Condition {
+export function membersAgree(run: Run, nodes: readonly string[], isDisturbed = () => false): Condition {
   // If not all nodes have recovered, some may rightly be outdated too.
-  const isAtRest = () => nodes.length === servingNodes(cluster).length && !isDisturbed();
-  const observe = async (node: string) => members.observe(node, await cluster.view.status(node), isAtRest());
+  const isAtRest = () => nodes.length === servingNodes(run.cluster).length && !isDisturbed();
+  const poll = inEachGroup(run, (view) => pollMembers(run, view, nodes, isAtRest));
+  return { name: 'members', check: null, timeoutMs: 2 * disputeTimeoutMsOf(run.options.system.convergenceMs), poll };
+}
 
-  const poll: Condition['poll'] = async (deadline) => {
-    const reporters = nodes.filter((node) => members.nodes.has(node));
+function pollMembers(
+  run: Run,
+  view: ClusterView,
+  nodes: readonly string[],
+  isAtRest: () => boolean,
+): Condition['poll'] {
+  const { members } = run.groupMonitors.of(view.group);
+  const observe = async (node: string) => members.observe(node, await view.status(node), isAtRest());
+
+  return async (deadline) => {
+    const reporters = membersAmong(run, view, nodes).filter((node) => members.nodes.has(node));
     const mayWait = reporters.length > 1 && !deadline.isExpired();
     await Promise.all(reporters.length > 1 ? reporters.map(observe) : []);
     const isOpen = members.hasViolation || (mayWait && members.hasDispute && isAtRest());
     const gaps = isOpen ? [{ sentence: 'The nodes disagree on the members.' }] : [];
     return { gaps, isLast: members.hasViolation, awaited: 'the nodes to agree on the members' };
   };
-  return { name: 'members', check: null, timeoutMs: 2 * members.timeoutMs, poll };
 }

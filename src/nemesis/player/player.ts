@@ -117,7 +117,7 @@ class EpisodePlayer {
     return {
       focus: roles.focus || undefined,
       taken: this.#taken,
-      failoversMs: watch.failoversMs,
+      failoversMs: this.#stage.deps.cluster.view.hasSeveralLeaders ? [] : watch.failoversMs,
       hardCase: this.#hardCase,
       isCutShort: (countdown.isOver && !stage.isStuck) || undefined,
     };

@@ -102,11 +102,12 @@ async function awaitReconnection(stage: Stage): Promise<void> {
 /**
  * - `complete`: all nodes were seen to follow one leader, and to commit its log.
  * - `behind`: some node has not got as far as the leader, or there is no leader.
- * - `unproven`: the leader has not committed its own log, or the system has no `status`.
+ * - `unproven`: the leader has not committed its own log, or `status` shows no single leader.
  */
 type CatchUp = 'complete' | 'behind' | 'unproven';
 
-async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<CatchUp> {
+async function awaitCatchUp({ deps, episode, watch, roles }: Stage): Promise<CatchUp> {
+  const showsLeader = watch.hasStatus && !deps.cluster.view.hasSeveralLeaders;
   let first: ReportedStatus | undefined;
   let goal = 0;
   const haveCaughtUp = async (): Promise<boolean> => {
@@ -119,7 +120,7 @@ async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<CatchUp> 
     goal = Math.min(logEndOf(first) ?? 0, episode.settlesSilently ? (leader.commitIndex ?? 0) : Infinity);
     return statuses.filter(({ commitIndex = goal }) => commitIndex >= goal).length === roles.nodes.length;
   };
-  const isCaughtUp = watch.hasStatus && (await watch.until(haveCaughtUp, watch.reactionTimeoutMs, 'slowing'));
+  const isCaughtUp = showsLeader && (await watch.until(haveCaughtUp, watch.reactionTimeoutMs, 'slowing'));
 
   // If nothing shows how far the nodes are, they get some time instead.
   if (first?.commitIndex === undefined) {
@@ -129,7 +130,7 @@ async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<CatchUp> 
     await watch.sleep(2);
   }
   if (!isCaughtUp) {
-    return watch.hasStatus ? 'behind' : 'unproven';
+    return showsLeader ? 'behind' : 'unproven';
   }
   return goal >= (logEndOf(first ?? null) ?? 0) ? 'complete' : 'unproven';
 }

@@ -52,7 +52,8 @@ export function electionMsOf(context: SourceContext, factor: number): number {
 
 /** Whether the cluster is known to replace a leader that is lost. */
 export function hasElections(context: SourceContext): boolean {
-  return context.hasSpareReplica && (context.electionTimeoutMs ?? failoverMsOf(context)) !== undefined;
+  const mayElect = context.hasSpareReplica && !context.cluster.view.hasSeveralLeaders;
+  return mayElect && (context.electionTimeoutMs ?? failoverMsOf(context)) !== undefined;
 }
 
 /** The last step of an episode, which only waits before everything is healed. */

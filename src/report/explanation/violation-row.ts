@@ -2,6 +2,7 @@
 // is taken as the cause of a failed run, even if the report lists another anomaly first, such as a
 // lost write.
 
+import { generalRules } from '../../checker/protocol.ts';
 import { type EventValue, eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { DiagramRow } from '../../system/explanation.ts';
@@ -13,10 +14,12 @@ export function violationRow({ rule, sentence, nodes }: EventValue<'broken-rule'
 
 /**
  * Returns the row for a run's earliest violation, if any. Ignores the rule `stalled`, because a
- * lack of progress is only a symptom. stall-row.ts finds its cause.
+ * lack of progress is only a symptom. stall-row.ts finds its cause. Also ignores the rules of a
+ * system that is no Raft, since it is not known what follows from them.
  */
 export function earliestViolationRow(history: readonly Operation[]): DiagramRow | undefined {
-  const events = eventsOf(history, 'broken-rule').filter(({ value }) => value.rule !== 'stalled');
+  const ignored = ['stalled', ...Object.values(generalRules)];
+  const events = eventsOf(history, 'broken-rule').filter(({ value }) => !ignored.includes(value.rule));
   // Violations that were found in the nodes' traces have a `timeNs`. Clock skew can put those times
   // in the wrong order, whereas the order in the history is corrected for it. So of these
   // violations, only the first in the history is a candidate.

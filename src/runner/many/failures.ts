@@ -27,7 +27,7 @@ import {
   type Signature,
 } from '../../controller/signature.ts';
 import { optionsOfCommand } from '../../controller/spec/command.ts';
-import { isFormerId, unnamedRelease } from './former-signatures.ts';
+import { isFormerId, isRenamed, unnamedRelease } from './former-signatures.ts';
 import type { RunRecord } from './record.ts';
 import { hasLogged, noVerdictCodes } from './record.ts';
 import type { Ledger } from './summary.ts';
@@ -338,7 +338,10 @@ function countPassed({ parts }: Night, tests: readonly string[], wanted: Pick<Pr
 /** Whether `stored`, which an earlier release may have written, is the failure `current`. */
 export function isSameFailure(stored: LedgerEntry, { system, signature }: Identity): boolean {
   const { id } = stored.signature;
-  const isSame = id === signature.id || (stored.release === unnamedRelease && isFormerId(id, signature));
+  const isSame =
+    id === signature.id ||
+    isRenamed(id, signature.id) ||
+    (stored.release === unnamedRelease && isFormerId(id, signature));
   return isSame && stored.system === system;
 }
 
@@ -363,7 +366,9 @@ export function accepts(
   entry: Pick<LedgerEntry, 'system' | 'signature' | 'state'>,
 ): boolean {
   const matches =
-    [entry.signature.id, entry.signature.symptom].includes(signature) || isFormerId(signature, entry.signature);
+    [entry.signature.id, entry.signature.symptom].includes(signature) ||
+    isRenamed(signature, entry.signature.id) ||
+    isFormerId(signature, entry.signature);
   return entry.state !== 'fixed' && matches && (system ?? entry.system) === entry.system;
 }
 

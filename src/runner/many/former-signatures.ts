@@ -31,11 +31,22 @@ export function isFormerId(id: string, signature: Signature): boolean {
   if (title.startsWith(logTitlePrefix)) {
     return isFormerLogLine(id, title.slice(logTitlePrefix.length), signature);
   }
-  if (signature.id === 'invariant: same-members') {
+  if (signature.id === 'invariant: same-members' || isRenamed('invariant: same-members', signature.id)) {
     return id === 'invariant: membership-change';
   }
   // These ids were cut sooner than they are now.
   return /^(error|liveness): .*…/.test(id) && isSameText(id, signature.id);
+}
+
+/** Until a system had to declare that it is a Raft, every system got the first id of each pair. */
+const idsByDeclaration = [
+  ['invariant: election-safety', 'two-leaders'],
+  ['invariant: same-members', 'liveness: members-differ'],
+];
+
+/** Whether two ids name one failure, of a system with and without `isRaft`. */
+export function isRenamed(id: string, other: string): boolean {
+  return id !== other && idsByDeclaration.some((pair) => pair.includes(id) && pair.includes(other));
 }
 
 function isFormerCrash(id: string, rootCause: string, signature: Signature): boolean {

@@ -9,12 +9,11 @@ function shard(name: string, holds: Group['holds'], members = ['n1']): Group {
 
 function recording(...all: Group[]) {
   const events: unknown[] = [];
-  const bugs: string[] = [];
   const groups = { all, get: (name: string) => shard(name, undefined, []) };
   const record = ({ type, value }: NewOperation) => void (type === 'info' && events.push(value));
-  const recorder = new GroupRecorder(groups, record, ({ message }) => bugs.push(message));
+  const recorder = new GroupRecorder(groups, record);
   recorder.update();
-  return { groups, recorder, events, bugs };
+  return { groups, recorder, events };
 }
 
 test('records a key when it is first used, and again only when it is used after a move', () => {
@@ -43,14 +42,4 @@ test('a group that has vanished loses its keys', () => {
   recorder.update();
   recorder.use(['k']);
   expect(events.slice(2)).toMatchObject([{ members: [] }, { lost: ['k'] }]);
-});
-
-test.each([
-  [(key: string) => JSON.parse(key), 'SyntaxError'],
-  [() => Promise.reject(new Error('late')), 'it returned a promise'],
-  [() => undefined, 'it returned undefined'],
-])('a wrong `holds` is a bug of the module: %s', (holds, problem) => {
-  const { recorder, bugs } = recording(shard('a', holds as Group['holds']));
-  recorder.use(['k']);
-  expect(bugs).toEqual([expect.stringContaining(`\`holds\` of the group a, for the key k: ${problem}`)]);
 });

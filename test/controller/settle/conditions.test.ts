@@ -2,11 +2,10 @@
 // before the timeout of 30 s is a near miss. `streak.test.ts` has the closing load.
 
 import { describe, expect, it } from 'vitest';
-import { type Deadline, deadlineAfter, pollUntil } from '../../../src/base/ports/clock.ts';
+import { deadlineAfter } from '../../../src/base/ports/clock.ts';
 import { checkSettled } from '../../../src/checker/health/liveness.ts';
 import type { ClientCall } from '../../../src/controller/monitors/call-monitor.ts';
-import { MemberMonitor } from '../../../src/controller/monitors/member-monitor.ts';
-import { ReplicaMonitor } from '../../../src/controller/monitors/replica-monitor.ts';
+import { GroupMonitors } from '../../../src/controller/monitors/group-monitors.ts';
 import { staysStuck } from '../../../src/controller/phases/between-faults.ts';
 import { leaderIsElected } from '../../../src/controller/phases/startup-checks.ts';
 import type { Run } from '../../../src/controller/run-state.ts';
@@ -45,24 +44,10 @@ interface Defect {
 /** Returns a run whose cluster has the `defect` for the first `seconds`. */
 function runWith(defect: Defect, seconds: number) {
   const now = (): Defect => (clock.nowNs() < seconds * 1e9 ? defect : {});
-  const status = async (node: string) => {
+  const status = async ({ name }: { name: string }) => {
     const members = now().lacksVoter ? voters.slice(0, 1) : voters;
-    return { node, isLeader: node === 'n1', ...healthy, members, ...(node === 'n2' && now().statusOfN2) };
-  };
-  const leader = async () => (now().hasNoLeader ? null : 'n1');
-  const poll = async <Value>(intervalMs: number, timeoutMs: number, look: () => Promise<Value | null>) =>
-    pollUntil(clock, intervalMs, deadlineAfter(clock, timeoutMs), look);
-  const view = {
-    hasStatus: true,
-    status,
-    request: status,
-    statuses: (asked = nodes) => Promise.all(asked.map(status)),
-    recentStatuses: (asked: readonly string[]) => Promise.all(asked.map(status)),
-    leader,
-    awaitLeader: leader,
-    awaitFirstLeader: (deadline: Deadline) => pollUntil(clock, 100, deadline, leader),
-    leaderStatus: () => status('n1'),
-    poll,
+    const isLeader = name === 'n1' && !now().hasNoLeader;
+    return { isLeader, ...healthy, members, ...(name === 'n2' && now().statusOfN2) };
   };
   const act = () => (now().actionError ? Promise.reject(now().actionError) : Promise.resolve());
   const system = {
@@ -125,20 +110,14 @@ function runWith(defect: Defect, seconds: number) {
       },
       writes: { acknowledgedWrites: () => writeCount, areStalled: () => now().stallsWrites === true },
     },
-    { view, system, plan },
+    { system, plan },
   );
-  const replicas = new ReplicaMonitor(run.cluster, run.record);
-  const members = new MemberMonitor({
-    timeoutMs: 30_000,
-    createDeadline: (timeoutMs) => deadlineAfter(clock, timeoutMs),
-    isFaulted: () => false,
-    onViolation: () => {},
-  });
+  Object.assign(run, { groupMonitors: new GroupMonitors(run) });
+  const { replicas, members } = run.groupMonitors.of('');
   for (const node of nodes) {
     replicas.nodes.add(node);
     members.nodes.add(node);
   }
-  Object.assign(run, { replicas, members });
   Object.assign(run.machine, { wasOverloaded: true });
   return { run, clock, history };
 }

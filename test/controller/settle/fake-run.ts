@@ -1,5 +1,6 @@
 import { deadlineAfter } from '../../../src/base/ports/clock.ts';
 import type { Cluster } from '../../../src/cluster/cluster.ts';
+import { Groups } from '../../../src/cluster/groups.ts';
 import { CrashMonitor } from '../../../src/controller/monitors/crash-monitor.ts';
 import type { Run } from '../../../src/controller/run-state.ts';
 import { recordEvent } from '../../../src/history/events.ts';
@@ -16,13 +17,17 @@ export function fakeRun(changes: object = {}, clusterChanges: object = {}) {
     clock,
     timeScale: 1,
     system: {},
-    view: { hasStatus: false, statuses: async () => [] },
+    backend: 'docker',
+    inspector: null,
     startCount: () => 1,
     readiness: { problemOf: () => null },
     onCrash: () => {},
     lastOutput: async () => '',
     ...clusterChanges,
   } as unknown as Cluster;
+
+  const groups = new Groups(cluster, cluster.nodes);
+  Object.assign(cluster, { groups, view: groups.focused });
 
   const history: Operation[] = [];
   const machine = { lostMs: 0, deadline: (timeoutMs: number) => deadlineAfter(clock, timeoutMs) };
@@ -33,7 +38,7 @@ export function fakeRun(changes: object = {}, clusterChanges: object = {}) {
     options: { recoveryTimeoutMs: 1000 },
     interrupt: { requested: false },
     crashes: new CrashMonitor(cluster),
-    faults: { track: () => () => false, unconfirmed: new Set() },
+    faults: { track: () => () => false, affects: () => false, unconfirmed: new Set() },
     rethrowWorkloadFailure: async () => {},
     requiredNodes: nodes,
     workload: { probe: () => ({ f: 'write', key: 'k1', value: 1 }) },

@@ -38,7 +38,7 @@ async function runStyle(style: string, request: Request, fields: Partial<SystemD
 describe('a state that the next fault would cure', () => {
   it.each([
     ['bad-behind-once', /not-converged: n3 responded, but did not catch up/],
-    ['bad-members-once', /same-members: n3 and n\d still disagree/],
+    ['bad-members-once', /members-differ: n3 and n\d still disagree/],
     ['bad-refusing-once', /no-recovery: .*leadership transfer in progress/],
   ])('is found: %s', async (style, expected) => {
     const { found, faults } = await runStyle(style, { nemeses: ['pause:nodes=n3'], timeLimitMs: 25_000 });
@@ -91,7 +91,7 @@ describe('members that differ', { tags: 'slow' }, () => {
     ['between scheduled faults', ['pause:nodes=n3:at=1:for=1', 'pause:nodes=n3:at=16:for=1'], 18_000],
     ['at rest', ['pause:nodes=n3:at=4:for=1'], 6000],
   ])('are found %s', async (_, nemeses, timeLimitMs) => {
-    expect((await runStyle('bad-members-once', { nemeses, timeLimitMs })).found).toMatch(/^same-members/);
+    expect((await runStyle('bad-members-once', { nemeses, timeLimitMs })).found).toMatch(/^members-differ/);
   });
 });
 
@@ -163,6 +163,6 @@ describe('on the Raft library', () => {
       return node.name === 'n3' && reported.boot! > 1 ? { ...reported, members: reported.members!.slice(1) } : reported;
     };
     const { found } = await run({ ...opaque, status }, { nemeses: ['kill:nodes=n1:at=1:for=1'] });
-    expect(found).toMatch(/^same-members: n3 and/);
+    expect(found).toMatch(/^members-differ: n3 and/);
   });
 });

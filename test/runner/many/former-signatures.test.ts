@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { shortenError } from '../../../src/base/error-text.ts';
 import { crashSignaturesOf, logTitlePrefix, type Signature } from '../../../src/controller/signature.ts';
+import { accepts, isSameFailure } from '../../../src/runner/many/failures.ts';
 import { isFormerId } from '../../../src/runner/many/former-signatures.ts';
 
 function crash(output: string, stack?: string, source?: string): Signature {
@@ -69,4 +70,15 @@ it('takes no current id for a former one', () => {
   ];
   const confused = signatures.filter(({ id }) => signatures.some((other) => isFormerId(id, other)));
   expect(confused).toEqual([]);
+});
+
+it.each([
+  ['invariant: election-safety', 'two-leaders', true],
+  ['invariant: same-members', 'liveness: members-differ', true],
+  ['invariant: same-members', 'two-leaders', false],
+])('a known %s is the %s of a system that is no Raft: %s', (former, id, isSame) => {
+  const current = { system: 'db', signature: plain(id), state: 'new' } as const;
+  const stored = { system: 'db', signature: plain(former), release: '0.1.0' };
+  expect(isSameFailure(stored as never, current)).toBe(isSame);
+  expect(accepts({ signature: former, reason: 'known' }, current)).toBe(isSame);
 });
