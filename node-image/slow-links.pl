@@ -6,20 +6,21 @@
 # The argument is the queue number. Each line of standard input is a request, and gets a one-line response:
 #   rules ADDRESS,LOSS,REORDER,RESETS,BYTES_PER_S,DELAYS ...  replaces all rules. LOSS and REORDER are ratios from 0 to 1, and RESETS has one for each
 #                                                            fault of Agent::Resets. A rate of 0 means no limit. DELAYS are as in Agent::Delay.
-#                                                            Lists are joined by `+`.
+#                                                            Lists are joined by `+`. An ADDRESS that ends in `:PORT` takes precedence for the packets
+#                                                            with this source or destination port.
 #   counts                                                   prints `ADDRESS,SENT,LOST,REORDERED,DELAYED,DELAY_SUM_S,BULK_BYTES,RESETS ...`, with a count of
 #                                                            resets for each fault.
 use strict;
 use warnings;
 use FindBin;
 use IO::Handle;
-use List::Util qw(min);
+use List::Util qw(first min);
 use Time::HiRes qw(time);
 use lib "$FindBin::Bin/lib";
 use Agent::EventLoop qw(serve_requests wait_readable);
 use Agent::Link;
 use Agent::NfQueue;
-use Agent::Packet qw(source_address total_length);
+use Agent::Packet qw(ports source_address total_length);
 use Agent::Resets;
 
 my $queue = Agent::NfQueue->new(shift);
@@ -30,8 +31,10 @@ my @delayed;
 sub handle_packet {
   my ($id, $packet) = @_;
   return $queue->accept_packet($id) if !defined $packet;
-  my $address = source_address($packet);
-  my $rule    = $rule_by_address{$address} or return $queue->accept_packet($id);
+  my $source  = source_address($packet);
+  my $address = first { $rule_by_address{$_} } (map { "$source:$_" } ports($packet)), $source;
+  return $queue->accept_packet($id) if !defined $address;
+  my $rule    = $rule_by_address{$address};
   my $link    = $link_by_address{$address} //= Agent::Link->new;
   my $now     = time;
   my ($outcome, $due) = $link->schedule($rule, $now, total_length($packet));

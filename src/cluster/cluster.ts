@@ -41,6 +41,8 @@ import type { ClusterView } from './view.ts';
 export interface Link {
   readonly from: string;
   readonly to: string;
+  /** If set, only the TCP and UDP packets that have this source or destination port. */
+  readonly port?: number | undefined;
 }
 
 /**
@@ -170,6 +172,24 @@ export interface NetworkFaults {
    * the echoes on the reverse link. Absent in simulations, whose `traffic` is exact.
    */
   echo?(link: Link, count: number, messageBytes: number): Promise<EchoStats>;
+}
+
+/**
+ * What the clients of a node lose. With `requests`, nothing passes in either direction until the
+ * fault is healed. With `responses`, requests arrive, and a connection reset replaces each
+ * response.
+ */
+export const clientLosses = ['requests', 'responses'] as const;
+export type ClientLoss = (typeof clientLosses)[number];
+
+/**
+ * Cuts the workload's clients off from nodes. The harness's other requests, such as those for
+ * `status`, are neither affected nor counted.
+ */
+export interface ClientFaults {
+  disconnect(fault: string, nodes: readonly string[], loss: ClientLoss): Promise<void>;
+  /** Resolves to the number of transmissions that the fault has stopped. */
+  heal(fault: string): Promise<number>;
 }
 
 /** Cuts power to nodes. */
@@ -387,12 +407,12 @@ export interface Cluster {
   /** Creates the nodes and waits until each one responds to clients. */
   start(): Promise<ClusterMetadata>;
   /** The node's current client-facing address. */
-  clientAddress(node: string): Address;
+  clientAddress(node: string, route?: Route): Address;
   /**
    * Resolves to the address at which clients can reach any given port on the node, not just its
    * client port.
    */
-  reachableAddress(node: string, port: number): Promise<Address>;
+  reachableAddress(node: string, port: number, route?: Route): Promise<Address>;
   /**
    * Sends one client request to a node. Uses a callback instead of a promise because this is a hot
    * path.
@@ -450,10 +470,11 @@ export interface Cluster {
    */
   lastOutput(node: string, pattern?: RegExp): Promise<string>;
   /**
-   * Fault injectors for links, power, disks, clocks, addresses, pods and databases. Each is null if
-   * the backend does not support it.
+   * Fault injectors for links, clients, power, disks, clocks, addresses, pods and databases. Each
+   * is null if the backend does not support it.
    */
   readonly network: NetworkFaults | null;
+  readonly clients: ClientFaults | null;
   readonly power: PowerFaults | null;
   readonly disks: DiskFaults | null;
   readonly clocks: ClockFaults | null;

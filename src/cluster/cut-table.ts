@@ -12,7 +12,7 @@ export class CutLinkTable {
     const cutLinks = this.#byFault.getOrInsertComputed(fault, () => new Map<string, Link>());
     const previousSize = cutLinks.size;
     for (const link of links) {
-      cutLinks.getOrInsert(linkKey(link), { from: link.from, to: link.to });
+      cutLinks.getOrInsert(linkKey(link), { ...link });
     }
     return [...cutLinks.values()].slice(previousSize);
   }
@@ -35,6 +35,6 @@ export class CutLinkTable {
   }
 }
 
-export function linkKey({ from, to }: Link): string {
-  return JSON.stringify([from, to]);
+export function linkKey({ from, to, port }: Link): string {
+  return JSON.stringify([from, to, port]);
 }

@@ -66,7 +66,8 @@ export async function createCluster(
   const system = systemOf(spec, definitions);
   // Some faults need features of the containers, such as the interception of system calls.
   const features = spec.nemeses.flatMap((nemesis) => featuresOf(nemesis, system, definitions.userNemeses));
-  const common = { log, system, features, systemOptions: spec.system.options };
+  const clientFaultsEnabled = traits.some(({ cutsClients }) => cutsClients);
+  const common = { log, system, features, clientFaultsEnabled, systemOptions: spec.system.options };
   if (kubernetes !== undefined) {
     const { KubernetesCluster } = await import('../cluster/kubernetes/kubernetes-cluster.ts');
     const options = { ...common, target: kubernetes, podNemesis: traits.find(({ deletesPods }) => deletesPods)?.name };

@@ -291,9 +291,10 @@ export class Run {
     const access: NodeAccess = {
       nodes: cluster.nodes,
       clock,
-      clientAddress: (name) => cluster.clientAddress(name),
-      reachableAddress: (name, port) => cluster.reachableAddress(name, port),
-      call: (name, request, limitMs, done, route) => cluster.call(name, request, limitMs, done, { ...route, mayHang }),
+      clientAddress: (name) => cluster.clientAddress(name, { isClient: true }),
+      reachableAddress: (name, port) => cluster.reachableAddress(name, port, { isClient: true }),
+      call: (name, request, limitMs, done, route) =>
+        cluster.call(name, request, limitMs, done, { ...route, isClient: true, mayHang }),
       exec: exec?.bind(cluster),
     };
     const testedNode = new TestedNode(node, access, requestTimeoutMs, requests);

@@ -12,22 +12,34 @@ import { caveat, discardedChanges, type ValueOf } from './event-values.ts';
 import type { NewOperation } from './operation.ts';
 
 const nodes = v.array(v.string());
+const links = v.array(v.object({ from: v.string(), to: v.string() }));
+/** Set if only the packets from or to this port are affected. */
+const port = v.optional(v.number());
 const onNodes = <const Kind extends string>(kind: Kind) => v.object({ kind: v.literal(kind), nodes });
 
 export const faultEffect = v.variant('kind', [
   /** The links drop all packets. `shape` is that of a partition, such as `bridge`. */
   v.object({
     kind: v.literal('cut'),
-    links: v.array(v.object({ from: v.string(), to: v.string() })),
+    links,
     shape: v.optional(v.string()),
+    port,
   }),
   /**
    * The processes are stopped until the fault is healed (`down`), or only briefly (`restarted`).
    */
   v.object({ kind: v.picklist(['down', 'restarted']), nodes, by: v.picklist(['kill', 'term', 'power']) }),
   onNodes('paused'),
-  /** All links of the nodes are slow (`isSlow`) or lossy, or break connections. */
-  v.object({ kind: v.literal('degraded'), nodes, isSlow: v.optional(v.literal(true)) }),
+  /** The nodes' links, or only `links`, are slow (`isSlow`) or lossy, or break connections. */
+  v.object({
+    kind: v.literal('degraded'),
+    nodes,
+    isSlow: v.optional(v.literal(true)),
+    links: v.optional(links),
+    port,
+  }),
+  /** Clients get no response from the nodes, although their requests may take effect. */
+  onNodes('disconnected'),
   onNodes('slow-disk'),
   /** The disks may fail calls or corrupt files. If that happens, the node is also `damaged`. */
   onNodes('faulty-disk'),

@@ -14,6 +14,7 @@ import type { SystemOptions } from '../system/tuning.ts';
 import { action } from './faults/action.ts';
 import { clock } from './faults/clock.ts';
 import { deletePod } from './faults/delete-pod.ts';
+import { disconnect } from './faults/disconnect.ts';
 import { disk } from './faults/disk.ts';
 import { httpErrors } from './faults/http-errors.ts';
 import { kill } from './faults/kill.ts';
@@ -32,7 +33,8 @@ import { parseTiming, timingOptions } from './timing.ts';
 
 /**
  * The nemeses that act on the nodes and the links between them. `nemesisKinds` adds those that need
- * a dependency such as a database, custom actions in the system's definition, or Kubernetes.
+ * a dependency such as a database, custom actions in the system's definition or Kubernetes, and
+ * the one that acts on clients.
  */
 export const nodeNemesisKinds: readonly NemesisKind[] = [
   partition,
@@ -48,7 +50,14 @@ export const nodeNemesisKinds: readonly NemesisKind[] = [
   restart,
 ];
 
-export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, action, lateWrites, httpErrors, deletePod];
+export const nemesisKinds: readonly NemesisKind[] = [
+  ...nodeNemesisKinds,
+  action,
+  lateWrites,
+  httpErrors,
+  deletePod,
+  disconnect,
+];
 
 const palette = 'partition kill pause network clock power disk membership transfer restart upgrade';
 /** The kinds that have a colour of their own in reports, in the order of the colours. */

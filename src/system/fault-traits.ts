@@ -22,6 +22,8 @@ export interface FaultTraits {
   readonly hasCrashPoints?: boolean;
   /** Whether a run has tested it only if a fault has interrupted an operator's action. */
   readonly demandsStrikes?: boolean;
+  /** Whether it cuts clients off from nodes. */
+  readonly cutsClients?: boolean;
   readonly changesMembers?: boolean;
   readonly changesImage?: boolean;
   /** Whether it leaves the nodes on different versions, which the other faults should meet. */

@@ -28,6 +28,8 @@ export interface SimulatedClients {
    * requests directly from the simulator, through `SimulatedMachine.server`.
    */
   readonly http: RequestClient | null;
+  /** Creates an HTTP client on another machine. */
+  httpFrom(machine: HookedMachine): RequestClient;
   /**
    * Returns the clock of the clients' machine if called from a function of `system`, and otherwise
    * the harness's clock. The choice matters because `Date.now` returns virtual time only in

@@ -273,6 +273,8 @@ export interface LoggedRequest {
 export interface Route {
   /** Whether the harness only observes the node, and does not act as a client. */
   readonly isObserver?: boolean;
+  /** Whether a client of the workload sends it. Only those can be cut off from a node. */
+  readonly isClient?: boolean;
   /** Defaults to the node's client port. */
   readonly port?: number;
   /** Whether the node owes no response once the request has timed out. */

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
-import type { Cluster, ClusterMetadata, NodeCrash, PauseMethod } from '../../src/cluster/cluster.ts';
+import type { Cluster, ClusterMetadata, Link, NodeCrash, PauseMethod } from '../../src/cluster/cluster.ts';
+import { peerPort } from '../../src/node/program/settings.ts';
 import { faultConformance } from './conformance-faults.ts';
 import { membershipConformance } from './conformance-membership.ts';
 import {
@@ -123,6 +124,28 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       }
       await cluster.partitions.heal('both ways');
       await expectProbes(cluster, namesOf(allLinks(nodes)));
+      expect(await cluster.partitions.dropped()).toEqual([]);
+    });
+
+    scenario('cuts and delays only the packets of a port', async () => {
+      const [a, b, c] = named(nodes);
+      const unusedPort = peerPort + 1;
+      const atPorts = (links: readonly Link[]) =>
+        [peerPort, unusedPort].flatMap((port) => links.map((link) => ({ ...link, port })));
+      const [cut, slow] = [atPorts(between(a, b)), atPorts(between(a, c))];
+      await cluster.partitions.cut('ports', cut);
+      for (const [port, links] of Map.groupBy(slow, ({ port }) => port)) {
+        await cluster.network!.degrade(`slow ${port}`, links, { delay: { kind: 'constant', ns: 1e6 } });
+      }
+      const affectedPorts = async () => {
+        const dropped = (await cluster.partitions.dropped()).filter(({ packets }) => packets > 0);
+        const traffic = await Promise.all(slow.map((link) => cluster.network!.traffic(link)));
+        return [...dropped, ...slow.filter((_, index) => traffic[index]!.delayed > 0)].map(({ port }) => port);
+      };
+      await until(cluster, 'all four links are affected', async () => (await affectedPorts()).length >= 4);
+      await expectProbes(cluster, namesOf(allLinks(nodes)));
+      expect(await affectedPorts()).toEqual(Array(4).fill(peerPort));
+      await cluster.healAll();
       expect(await cluster.partitions.dropped()).toEqual([]);
     });
 

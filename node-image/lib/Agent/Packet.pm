@@ -4,9 +4,9 @@ package Agent::Packet;
 use strict;
 use warnings;
 use Exporter qw(import);
-use Socket qw(IPPROTO_TCP inet_aton inet_ntoa);
+use Socket qw(IPPROTO_TCP IPPROTO_UDP inet_aton inet_ntoa);
 
-our @EXPORT_OK = qw(TCP_FIN TCP_RST TCP_SYN bare_segment checksum parse_tcp source_address to_closing total_length truncate_payload);
+our @EXPORT_OK = qw(TCP_FIN TCP_RST TCP_SYN bare_segment checksum parse_tcp ports source_address to_closing total_length truncate_payload);
 
 use constant {
   IP_TOTAL_LENGTH => 2,
@@ -23,6 +23,14 @@ use constant { TCP_HEADER_BYTES => 20, TCP_FIN => 0x01, TCP_SYN => 0x02, TCP_RST
 sub source_address {
   my ($packet) = @_;
   return join '.', unpack 'C4', substr $packet, IP_SOURCE, 4;
+}
+
+# Returns the source and the destination port of a TCP segment or a UDP datagram, or nothing for another protocol.
+sub ports {
+  my ($packet) = @_;
+  my $protocol = ord substr $packet, IP_PROTOCOL, 1;
+  return if $protocol != IPPROTO_TCP && $protocol != IPPROTO_UDP;
+  return unpack 'nn', substr $packet, _ip_header_bytes($packet);
 }
 
 sub total_length {

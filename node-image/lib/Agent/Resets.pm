@@ -44,7 +44,7 @@ sub counters {
 sub replacement {
   my ($packet) = @_;
   my $tcp    = parse_tcp($packet) or return;
-  my $ratios = $ratios_by_address{ $tcp->{server} };
+  my $ratios = $ratios_by_address{ $tcp->{server} } or return;
   my $key    = _key($tcp);
   $is_active{$key} = 1 if $ratios->{'reset-idle'} > 0;
   if ($tcp->{flags} & (TCP_SYN | TCP_RST)) {

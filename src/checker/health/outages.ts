@@ -13,6 +13,7 @@ import { IntervalIndex } from '../../base/interval-index.ts';
 import { quantile } from '../../base/numbers.ts';
 import type { TimeList } from '../../base/time-list.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
+import { hasOnly } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { nameIncidents } from '../incidents.ts';
 import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
@@ -376,7 +377,11 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
     return 'unknown';
   }
   if (!fault.leavesQuorum) {
-    return 'no';
+    const sparesNodes = hasOnly(
+      fault,
+      (effect) => effect.kind === 'disconnected' || ('port' in effect && !!effect.port),
+    );
+    return sparesNodes ? 'no service is owed' : 'no';
   }
 
   // The set of active faults grows only when a fault starts, so only those times need checking.

@@ -4,7 +4,7 @@
 import { binarySearch } from '../../base/binary-search.ts';
 import type { GroupValue } from '../../history/event-values.ts';
 import { eventsOf } from '../../history/events.ts';
-import { hasOnly } from '../../history/fault-events.ts';
+import { type FaultEffect, hasOnly } from '../../history/fault-events.ts';
 import { GroupTable } from '../../history/group-table.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
@@ -91,10 +91,20 @@ function cutsAmongHealthy(faults: readonly FaultRecord[]) {
 /**
  * Whether a fault leaves no quorum just because it takes too many members from a group, so that
  * other groups can work. That is never so for a pause, which may hold a single thread of a leader.
+ * Nor is it for a cut that spares a port or a link of a hit machine, which may then stay in office.
  */
 function onlyCostsQuorums(fault: FaultRecord, groups: readonly GroupValue[]): boolean {
+  const hit = affectedNodes([fault]);
+  const others = new Set(groups.flatMap(({ members }) => members)).difference(hit);
+  const isolates = (effect: FaultEffect): boolean => {
+    const links = effect.kind === 'cut' && effect.port === undefined ? effect.links : [];
+    const pairs = new Set(links.flatMap(({ from, to }) => [`${from} ${to}`, `${to} ${from}`]));
+    return (
+      pairs.size > 0 && hit.values().every((one) => others.values().every((other) => pairs.has(`${one} ${other}`)))
+    );
+  };
   return (
-    hasOnly(fault, ({ kind }) => kind === 'down' || kind === 'cut') &&
+    hasOnly(fault, (effect) => effect.kind === 'down' || isolates(effect)) &&
     cutsAmongHealthy([fault]).length === 0 &&
     (fault.hit ?? []).every((machine) => groups.some(({ members }) => members.includes(machine))) &&
     withoutQuorum([fault], groups).length > 0

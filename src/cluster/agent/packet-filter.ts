@@ -90,11 +90,17 @@ delete table ip ${table}
 add table ip ${table}
 add set ip ${table} inbound { type ipv4_addr; counter; }
 add set ip ${table} outbound { type ipv4_addr; counter; }
+add set ip ${table} inbound_ports { type ipv4_addr . inet_service; counter; }
+add set ip ${table} outbound_ports { type ipv4_addr . inet_service; counter; }
 add chain ip ${table} input { type filter hook input priority 0; policy accept; }
 add chain ip ${table} output { type filter hook output priority 0; policy accept; }
 add chain ip ${table} duplicates { type filter hook output priority 1; policy accept; }
 add rule ip ${table} input ip saddr @inbound drop
 add rule ip ${table} output ip daddr @outbound drop
+add rule ip ${table} input meta l4proto { tcp, udp } ip saddr . th dport @inbound_ports drop
+add rule ip ${table} input meta l4proto { tcp, udp } ip saddr . th sport @inbound_ports drop
+add rule ip ${table} output meta l4proto { tcp, udp } ip daddr . th dport @outbound_ports drop
+add rule ip ${table} output meta l4proto { tcp, udp } ip daddr . th sport @outbound_ports drop
 `;
 
 /**
@@ -105,7 +111,10 @@ function setUpdateCommands(set: keyof DroppedCounts, current: readonly string[],
   const removed = current.filter((address) => !desired.includes(address));
   const added = desired.filter((address) => !current.includes(address));
   const command = (verb: 'add' | 'delete', addresses: readonly string[]) =>
-    addresses.length === 0 ? [] : [`${verb} element ip ${table} ${set} { ${addresses.join(', ')} }`];
+    addresses.map((address) => {
+      const name = address.includes(':') ? `${set}_ports` : set;
+      return `${verb} element ip ${table} ${name} { ${address.replace(':', ' . ')} }`;
+    });
   return [...command('delete', removed), ...command('add', added)];
 }
 
@@ -133,7 +142,7 @@ interface NftListing {
   }[];
 }
 type Counter = { readonly packets: number };
-type Element = { readonly val: string; readonly counter: Counter };
+type Element = { readonly val: string | { readonly concat: readonly [string, number] }; readonly counter: Counter };
 
 /** Only the `addresses` in the rules have counters, so nft need not run if there are none. */
 async function listCounters(addresses: readonly string[]): Promise<NftListing> {
@@ -144,8 +153,9 @@ async function listCounters(addresses: readonly string[]): Promise<NftListing> {
 }
 
 function droppedCounts({ nftables }: NftListing, name: keyof DroppedCounts): Record<string, number> {
-  const set = nftables.find((item) => item.set?.name === name)?.set;
-  return Object.fromEntries((set?.elem ?? []).map(({ elem }) => [elem.val, elem.counter.packets]));
+  const elements = nftables.flatMap(({ set }) => (set?.name.startsWith(name) ? (set.elem ?? []) : []));
+  const keyOf = ({ val }: Element) => (typeof val === 'string' ? val : val.concat.join(':'));
+  return Object.fromEntries(elements.map(({ elem }) => [keyOf(elem), elem.counter.packets]));
 }
 
 function duplicatedCounts({ nftables }: NftListing): Record<string, number> {

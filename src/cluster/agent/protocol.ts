@@ -264,7 +264,10 @@ export interface ProcessStatus {
   readonly detail: string;
 }
 
-/** The faults on one node's links, by peer address. */
+/**
+ * The faults on one node's links, by peer address. Except in `duplicated`, `ADDRESS:PORT` selects
+ * the peer's TCP and UDP packets that have this source or destination port.
+ */
 export interface NodeLinkFaults {
   /** Packets from these addresses are dropped. */
   readonly inbound: readonly string[];

@@ -92,14 +92,25 @@ export function removeLinkShaper(): void {
  * exited, all packets pass through.
  */
 async function queueToHelper(addresses: readonly string[]): Promise<void> {
-  const rules = addresses.map(
-    (address) => `-A ${chain} -s ${address} -j NFQUEUE --queue-num ${queueNumber} --queue-bypass`,
-  );
+  const rules = addresses
+    .flatMap(matchesOf)
+    .map((match) => `-A ${chain} ${match} -j NFQUEUE --queue-num ${queueNumber} --queue-bypass`);
   await exec('iptables-restore', ['--noflush'], ['*filter', `:${chain} - [0:0]`, ...rules, 'COMMIT', ''].join('\n'));
   const hasJumpRule = await succeeds(exec('iptables', ['-C', 'INPUT', '-j', chain]));
   if (!hasJumpRule) {
     await exec('iptables', ['-I', 'INPUT', '-j', chain]);
   }
+}
+
+/** Returns the iptables matches for an `ADDRESS` or an `ADDRESS:PORT`. */
+function matchesOf(source: string): string[] {
+  const [address, port] = source.split(':');
+  if (port === undefined) {
+    return [`-s ${address}`];
+  }
+  return ['tcp', 'udp'].flatMap((protocol) =>
+    ['sport', 'dport'].map((end) => `-s ${address} -p ${protocol} --${end} ${port}`),
+  );
 }
 
 /** Formats one address's condition for the helper's `rules` request. A rate of 0 is unlimited. */

@@ -48,6 +48,7 @@ import { Groups } from '../groups.ts';
 import { NodeReadiness, readVersion } from '../readiness.ts';
 import type { ClusterView } from '../view.ts';
 import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
+import { ClientProxy } from './client-proxy.ts';
 import { AgentLinkFaults } from './link-faults.ts';
 import { AgentMeter } from './machine-meter.ts';
 import { copyData, copyTrace } from './node-files.ts';
@@ -79,6 +80,8 @@ export interface ContainerOptions {
    * `start` rejects if one is missing.
    */
   readonly features?: readonly Feature[];
+  /** Whether clients can be cut off from nodes. All their traffic then passes through a proxy. */
+  readonly clientFaultsEnabled?: boolean;
 }
 
 /**
@@ -93,6 +96,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly timeScale = 1;
   readonly partitions: Required<PartitionFaults>;
   readonly network: Required<NetworkFaults>;
+  readonly clients: ClientProxy | null;
   /** Injects errors into stubs. */
   readonly stubs: StubFaults = {
     inject: async (fault, stub, error) => {
@@ -129,11 +133,11 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   /** Null until the cluster has started. */
   #linkFaults: AgentLinkFaults | null = null;
 
-  constructor(
-    options: ClusterOptions,
-    { system, log, systemOptions = {}, environment = process.env, features = [] }: ContainerOptions,
-  ) {
-    this.options = { ...options, system, log, systemOptions, environment, features };
+  constructor(options: ClusterOptions, containerOptions: ContainerOptions) {
+    const { system, log, systemOptions = {}, environment = process.env } = containerOptions;
+    const { features = [], clientFaultsEnabled = false } = containerOptions;
+    this.options = { ...options, system, log, systemOptions, environment, features, clientFaultsEnabled };
+    this.clients = clientFaultsEnabled ? new ClientProxy((node, port) => this.reachableAddress(node, port)) : null;
     this.#addressKind = clientAddressKindOf(environment);
     this.#plan = {
       id: randomUUID(),
@@ -203,6 +207,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const { pods } = this.podSet;
     await this.#checkLinkFeatures();
     const addresses = await this.#exposePods();
+    // `clientAddress` is synchronous, so the proxy's ports are opened in advance.
+    await Promise.all(this.nodes.map((node) => this.clients?.listenFor(node, programOf(this.system, node).port)));
     const version = await this.#waitForSystem(pods);
     this.#linkFaults = new AgentLinkFaults(pods);
 
@@ -215,15 +221,18 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     };
   }
 
-  clientAddress(node: string): Address {
-    return this.requireAddresses().addressOf(node);
+  clientAddress(node: string, route?: Route): Address {
+    const proxy = route?.isClient ? this.clients : null;
+    return proxy?.addressOf(node, programOf(this.system, node).port) ?? this.requireAddresses().addressOf(node);
   }
 
-  async reachableAddress(node: string, port: number): Promise<Address> {
-    return this.requireAddresses().reachableAddress(node, port);
+  async reachableAddress(node: string, port: number, route?: Route): Promise<Address> {
+    const proxy = route?.isClient ? this.clients : null;
+    return proxy?.listenFor(node, port) ?? this.requireAddresses().reachableAddress(node, port);
   }
 
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, { port }: Route = {}): void {
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, route: Route = {}): void {
+    const { port } = route;
     assert(this.nodes.includes(node), () => `${node} must be a node of this cluster`);
     // If the node is dead, fail with `connection-refused` without connecting, so the client knows
     // that its request was not delivered. A forwarded port would accept the connection and then
@@ -238,9 +247,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     if (!isReachable || this.#clientAddresses === null) {
       setImmediate(refuse, `${node} is not running`);
     } else if (port === undefined) {
-      send(this.clientAddress(node));
+      send(this.clientAddress(node, route));
     } else {
-      this.reachableAddress(node, port).then(send, (error: Error) => refuse(error.message));
+      this.reachableAddress(node, port, route).then(send, (error: Error) => refuse(error.message));
     }
   }
 
@@ -257,6 +266,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
 
   async healAll(): Promise<void> {
     const links = this.requireStarted();
+    await this.clients?.healAll();
     // Try to heal every node, even if some attempts fail.
     const recoveries = this.podSet.pods.flatMap(({ process }) => [process.resume(), process.restart()]);
     const stubs = stubsOf(this.system).map((stub) => this.getPod(stub).link.request('healHttpErrors', {}));
@@ -417,6 +427,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     this.machine.stop();
     this.readiness.stop();
     this.#client.close();
+    this.clients?.close();
     this.#clientAddresses?.close();
     await this.podSet.release();
   }

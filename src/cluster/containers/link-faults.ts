@@ -82,18 +82,19 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     const node = this.#nodeByName(name);
     const addressesOf = (peer: string) => sharedAddresses(node, this.#nodeByName(peer));
     const cut = this.#table.links();
-    const inbound = cut.filter(({ to }) => to === name).flatMap(({ from }) => addressesOf(from));
-    const outbound = cut.filter(({ from }) => from === name).flatMap(({ to }) => addressesOf(to));
+    const inbound = cut.filter(({ to }) => to === name).flatMap(({ from, port }) => atPort(addressesOf(from), port));
+    const outbound = cut.filter(({ from }) => from === name).flatMap(({ to, port }) => atPort(addressesOf(to), port));
 
     const degraded: Record<string, CombinedCondition> = {};
     const duplicated: Record<string, number> = {};
+    for (const link of this.#degraded.values().flatMap(({ links }) => links.filter(({ to }) => to === name))) {
+      for (const source of atPort(addressesOf(link.from), link.port)) {
+        degraded[source] = this.#conditionOf(link)!;
+      }
+    }
     for (const { node: peer } of this.#nodes) {
-      const incoming = this.#conditionOf({ from: peer, to: name });
       const outgoing = this.#conditionOf({ from: name, to: peer });
       for (const address of addressesOf(peer)) {
-        if (incoming !== null) {
-          degraded[address] = incoming;
-        }
         // Duplication is the only kind of degradation that the sender's agent applies.
         if (outgoing !== null && outgoing.duplicateRatio > 0) {
           duplicated[address] = outgoing.duplicateRatio;
@@ -104,9 +105,10 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   }
 
   /** The combined effect of the faults that degrade a link, or null if none does. */
-  #conditionOf({ from, to }: Link): CombinedCondition | null {
+  #conditionOf({ from, to, port }: Link): CombinedCondition | null {
+    const applies = (link: Link) => link.from === from && link.to === to && (link.port ?? port) === port;
     const conditions = [...this.#degraded.values()]
-      .filter(({ links }) => links.some((link) => link.from === from && link.to === to))
+      .filter(({ links }) => links.some(applies))
       .map(({ condition }) => condition);
     return conditions.length === 0 ? null : combineConditions(conditions);
   }
@@ -116,7 +118,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     return this.#nodeByName(from).networks.some((network) => networks.includes(network));
   }
 
-  async traffic({ from, to }: Link): Promise<LinkTraffic> {
+  async traffic({ from, to, port }: Link): Promise<LinkTraffic> {
     const sender = this.#nodeByName(from);
     const receiver = this.#nodeByName(to);
     const [bySender, byReceiver] = await Promise.all([
@@ -126,7 +128,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
 
     // Two nodes may share several networks, but in practice use only one. Return the counters for
     // the network that carried the most packets.
-    const received = sharedAddresses(receiver, sender).map((address) => byReceiver[address] ?? noTraffic);
+    const received = atPort(sharedAddresses(receiver, sender), port).map((source) => byReceiver[source] ?? noTraffic);
     const sent = sharedAddresses(sender, receiver).map((address) => bySender[address]?.duplicated ?? 0);
     const busiest = received.reduce((max, current) => (current.sent > max.sent ? current : max), noTraffic);
     return { ...busiest, duplicated: sent.reduce((sum, current) => sum + current, 0) };
@@ -148,14 +150,15 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     const counts = new Map(
       await Promise.all(this.#nodes.map(async ({ node, link }) => [node, await link.request('dropped', {})] as const)),
     );
-    return cut.map(({ from, to }) => {
+    return cut.map((link) => {
+      const { from, to, port } = link;
       const sender = this.#nodeByName(from);
       const receiver = this.#nodeByName(to);
       const packetCounts = [
-        ...sharedAddresses(sender, receiver).map((address) => counts.get(from)?.outbound[address] ?? 0),
-        ...sharedAddresses(receiver, sender).map((address) => counts.get(to)?.inbound[address] ?? 0),
+        ...atPort(sharedAddresses(sender, receiver), port).map((peer) => counts.get(from)?.outbound[peer] ?? 0),
+        ...atPort(sharedAddresses(receiver, sender), port).map((peer) => counts.get(to)?.inbound[peer] ?? 0),
       ];
-      return { from, to, packets: packetCounts.reduce((sum, count) => sum + count, 0) };
+      return { ...link, packets: packetCounts.reduce((sum, count) => sum + count, 0) };
     });
   }
 
@@ -195,6 +198,11 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
       `${name} must be a node of this cluster`,
     );
   }
+}
+
+/** Names addresses as `NodeLinkFaults` does. */
+function atPort(addresses: readonly string[], port: number | undefined): readonly string[] {
+  return port === undefined ? addresses : addresses.map((address) => `${address}:${port}`);
 }
 
 /** Returns a peer's addresses on the networks that it shares with the node. */

@@ -39,13 +39,18 @@ interface ClientContext {
 
 /**
  * The two simulated hosts that send requests to the nodes: one for the workload's clients, and one
- * for status requests. No faults are injected into them.
+ * for status requests. No faults are injected into the latter or its links.
  */
 export class SimClients {
   readonly #world: MemoryWorld;
   #client: RequestClient | null = null;
   /** The client that sends status requests to the nodes. */
   #statusClient: RequestClient | null = null;
+  /**
+   * Returns a client on `observerHost`. `#statusClient` is none if the nodes serve HTTP, and the
+   * simulated process that this takes is started only if needed.
+   */
+  #exemptClient: () => RequestClient | null = () => this.#statusClient;
   /**
    * Returns the clock of the simulated process whose code is running. It is null for the built-in
    * node, whose clients are part of the harness.
@@ -66,19 +71,26 @@ export class SimClients {
   async start(definition: SystemDefinition, context: ClientContext): Promise<SystemDefinition> {
     const ports = this.#world.host(clientHost).start();
     this.#client = ports.requestClient;
-    this.#statusClient = this.#world.host(observerHost).start().requestClient;
+    const observerPorts = this.#world.host(observerHost).start();
+    this.#statusClient = observerPorts.requestClient;
     if (!hasSimulatedClients(definition)) {
       return definition;
     }
 
-    const machine = this.#createMachine(ports, context);
+    const machine = this.#createMachine(clientHost, ports, context);
     const policy = createDisconnectPolicy(context.onRequestTimeout);
     const staysConnected = (request: ApiRequest) => !this.#excused.has(request) && policy();
-    const { system, http, callerClock } = await definition.simulateClients(machine, this.#world.clock, staysConnected);
+    const clients = await definition.simulateClients(machine, this.#world.clock, staysConnected);
+    const { system, http, callerClock } = clients;
     this.#callerClock = callerClock;
     if (http !== null) {
       this.#client = http;
       this.#statusClient = http;
+      let exempt: RequestClient | undefined;
+      this.#exemptClient = () => {
+        exempt ??= clients.httpFrom(this.#createMachine(observerHost, observerPorts, context));
+        return exempt;
+      };
     }
     return { ...definition, ...system };
   }
@@ -87,18 +99,23 @@ export class SimClients {
     return this.#client !== null;
   }
 
-  /** Sends a request to a node. Set `isObserver` for the harness's own status requests. */
+  /**
+   * Sends a request to a node. While clients `areDisconnected` from some node, the harness's own
+   * requests avoid their host.
+   */
   call(
     address: Address,
     request: ApiRequest,
     timeoutMs: number,
     done: Callback<ApiResponse>,
-    { isObserver, mayHang }: Route,
+    { isObserver, isClient, mayHang }: Route,
+    areDisconnected: boolean,
   ): void {
     if (mayHang) {
       this.#excused.add(request);
     }
-    const client = isObserver ? this.#statusClient : this.#client;
+    const usual = isObserver ? this.#statusClient : this.#client;
+    const client = areDisconnected && !isClient ? this.#exemptClient() : usual;
     present(client, 'the clients are not running').call(address, request, timeoutMs, this.#bindToCaller(done));
   }
 
@@ -108,6 +125,7 @@ export class SimClients {
     }
     if (this.#client !== null) {
       this.#world.host(clientHost).crash();
+      this.#world.host(observerHost).crash();
     }
     this.#client = null;
     this.#statusClient = null;
@@ -126,9 +144,9 @@ export class SimClients {
    * Creates the machine on which the user's client code runs. It has the same interface as a node's
    * machine, but the hooks that observe a node are null or do nothing.
    */
-  #createMachine(ports: HostPorts, { random, obstacles, plan, fail }: ClientContext): HookedMachine {
+  #createMachine(host: string, ports: HostPorts, { random, obstacles, plan, fail }: ClientContext): HookedMachine {
     return {
-      node: clientHost,
+      node: host,
       incarnation: 1,
       random,
       trace: null,

@@ -27,15 +27,15 @@ export class LinkFaults {
     for (const link of this.#cuts.add(fault, links)) {
       const name = linkKey(link);
       this.#droppedAtCut.getOrInsert(name, this.#droppedCount(link));
-      this.#network.cut(link.from, link.to);
+      this.#network.cut(link.from, link.to, link.port);
     }
     this.#onChange();
   }
 
   heal(fault: string): void {
     const links = this.#cuts.remove(fault);
-    for (const { from, to } of links) {
-      this.#network.heal(from, to);
+    for (const { from, to, port } of links) {
+      this.#network.heal(from, to, port);
     }
     const stillCut = new Set(this.#cuts.links().map(linkKey));
     for (const link of links) {
@@ -48,8 +48,8 @@ export class LinkFaults {
 
   degrade(fault: string, links: readonly Link[], condition: LinkCondition): void {
     this.#degraded.set(fault, links);
-    for (const { from, to } of links) {
-      this.#network.degrade(fault, from, to, condition);
+    for (const { from, to, port } of links) {
+      this.#network.degrade(fault, from, to, condition, port);
     }
     this.#onChange();
   }
@@ -79,7 +79,7 @@ export class LinkFaults {
     }));
   }
 
-  #droppedCount({ from, to }: Link): number {
-    return this.#network.traffic(from, to).dropped;
+  #droppedCount({ from, to, port }: Link): number {
+    return this.#network.traffic(from, to, port).dropped;
   }
 }

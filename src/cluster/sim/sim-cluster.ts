@@ -41,6 +41,7 @@ import { NodeReadiness, readVersion } from '../readiness.ts';
 import type { ClusterView } from '../view.ts';
 import { AddressTable } from './addresses.ts';
 import { simulatedBreakpoints } from './breakpoints.ts';
+import { SimClientFaults } from './client-faults.ts';
 import { SimClients } from './clients.ts';
 import { collectSimData, collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
@@ -68,6 +69,7 @@ export class SimCluster implements Cluster {
   readonly timeScale: number;
   readonly partitions: PartitionFaults;
   readonly network: NetworkFaults;
+  readonly clients: SimClientFaults;
   readonly power: PowerFaults;
   readonly disks;
   readonly clocks: ClockFaults;
@@ -144,6 +146,7 @@ export class SimCluster implements Cluster {
     this.#links = new LinkFaults(this.#world.network, () => this.#onFaultsChanged());
     this.partitions = this.#createPartitionFaults();
     this.network = this.#createNetworkFaults();
+    this.clients = new SimClientFaults(this.#world.network, () => this.#requireLinks());
     this.power = createPowerFaults(this.clock, (name) => this.#node(name));
     this.disks = createDiskFaults((name) => this.#node(name));
     this.clocks = {
@@ -245,7 +248,7 @@ export class SimCluster implements Cluster {
   ): void {
     if (this.#clients.isRunning) {
       const address = port === undefined ? this.clientAddress(node) : { host: this.#hostOf(node), port };
-      this.#clients.call(address, request, timeoutMs, done, route);
+      this.#clients.call(address, request, timeoutMs, done, route, this.clients.isActive);
     } else {
       this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
     }
@@ -253,6 +256,7 @@ export class SimCluster implements Cluster {
 
   async healAll(): Promise<void> {
     this.#requireLinks().healAll();
+    this.clients.forgetAll();
     this.disks.healAll();
     this.databases.healAll();
     for (const errors of this.#httpErrors.values()) {
@@ -420,7 +424,7 @@ export class SimCluster implements Cluster {
     return {
       degrade: async (fault, links, condition) => this.#requireLinks().degrade(fault, links, condition),
       restore: async (fault) => this.#links.restore(fault),
-      traffic: async ({ from, to }) => this.#world.network.traffic(from, to),
+      traffic: async ({ from, to, port }) => this.#world.network.traffic(from, to, port),
     };
   }
 

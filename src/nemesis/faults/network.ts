@@ -8,9 +8,19 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
-import { counted, defineKind, type Fault, type TargetOf } from '../nemesis.ts';
+import { counted, defineKind, type Fault, type NemesisOptions, type TargetOf } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
-import { leavesQuorum, nodeChooser, nodeList, randomTargetOption, targetOption } from '../targets.ts';
+import { hitting, nodeChooser, nodeList, randomTargetOption, targetOption } from '../targets.ts';
+import {
+  atPort,
+  onPort,
+  parsePort,
+  portField,
+  reachBetween,
+  scopeOptions,
+  sidesChooser,
+  validateSides,
+} from './link-scope.ts';
 
 const packetFaults = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'] as const;
 const faultTypes = [...packetFaults, ...resetFaults] as const;
@@ -19,6 +29,8 @@ const faultTypes = [...packetFaults, ...resetFaults] as const;
  * meant for testing database drivers and connection pools.
  */
 const defaultFaults = [...packetFaults, 'drop-responses'] as const;
+/** The faults that can be limited to a port. */
+const portFaults = ['delay', 'loss', 'reorder', 'bandwidth'] as const;
 type FaultType = (typeof faultTypes)[number];
 
 /** For each fault, the verb of its title, and what its evidence says has happened to messages. */
@@ -50,12 +62,15 @@ const extraFeatures: Readonly<Record<string, Feature>> = {
 };
 
 const ratioFaults = faultTypes.filter((fault) => fault !== 'delay' && fault !== 'bandwidth');
-const targetSchema = (cluster: Cluster) =>
-  v.variant('fault', [
-    v.object({ fault: v.literal('delay'), nodes: nodeList(cluster), delayMs: v.number() }),
-    v.object({ fault: v.literal('bandwidth'), nodes: nodeList(cluster), kilobytes: v.number() }),
-    v.object({ fault: v.picklist(ratioFaults), nodes: nodeList(cluster), percent: v.number() }),
+function targetSchema(cluster: Cluster) {
+  // With `peers`, the fault affects only the links between those and `nodes`.
+  const scope = { nodes: nodeList(cluster), peers: v.optional(nodeList(cluster)), ...portField };
+  return v.variant('fault', [
+    v.object({ fault: v.literal('delay'), ...scope, delayMs: v.number() }),
+    v.object({ fault: v.literal('bandwidth'), ...scope, kilobytes: v.number() }),
+    v.object({ fault: v.picklist(ratioFaults), ...scope, percent: v.number() }),
   ]);
+}
 type LinkFaultSettings = TargetOf<typeof targetSchema>;
 
 const minPingBytes = 64;
@@ -72,8 +87,8 @@ const minAffected = 10;
  * `resetFaults` break connections, so a client cannot tell whether its request took effect.
  *
  * It has two ways to tell whether a fault had an effect:
- * - `withCounters` is for connection resets, and for all faults in a simulation. The network counts
- *   the affected messages on each link, and one such message is enough.
+ * - `withCounters` is for connection resets, faults on one port, and all faults in a simulation.
+ *   The network counts the affected messages on each link, and one such message is enough.
  * - `withPings` is for the other faults between containers. It pings one link before and during the
  *   fault, and looks for new loss, duplication or reordering, or for a median round-trip time that
  *   is more than 1.5 times as long. The pings may show nothing, because the fault is mild or no
@@ -91,23 +106,25 @@ export const network = defineKind({
     percent:
       'percentage of messages that are lost, duplicated or reordered, or of responses or idle connections that are reset (default: 20)',
     bandwidth: 'bandwidth of a link in kilobytes per second (default: 32)',
+    ...scopeOptions,
+    port: `${scopeOptions.port}; for the faults ${portFaults.join(', ')}`,
   },
+  validate: validateSides,
   target: targetSchema,
   create: (options, context) => {
-    const choices = allowedChoices(options, 'fault', faultTypes, defaultFaults);
-    const cycle = new ShuffledCycle(choices, context.random);
-    const choose = nodeChooser(options, 'network', context, { isOnLinks: true });
+    const cycle = new ShuffledCycle(parseFaults(options), context.random);
+    const choose = peersChooser(options) ?? nodeChooser(options, 'network', context, { isOnLinks: true });
     const delayMs = parseDurationMs(options['delay'] ?? '50ms', 'nemesis option delay');
     const percent = parseNumberOption('network', 'percent', options['percent'] ?? '20', 1, 100);
     const kilobytes = parseNumberOption('network', 'bandwidth', options['bandwidth'] ?? '32', 1, 1_000_000);
-    const parameters = { delayMs, percent, kilobytes };
+    const parameters = { delayMs, percent, kilobytes, ...parsePort(options, 'network') };
     return async (cluster, first) => ({ fault: cycle.next(), ...(await choose(cluster, first)), ...parameters });
   },
   needsMultipleNodes: true,
-  features: ({ fault }) => [
+  features: ({ fault, port }) => [
     'packet-filter',
     'packet-queue',
-    ...(fault === undefined ? defaultFaults : [fault]).flatMap((type) => extraFeatures[type] ?? []),
+    ...(fault === undefined ? defaultsAt(port) : [fault]).flatMap((type) => extraFeatures[type] ?? []),
   ],
   isInjectable: (cluster, options) =>
     cluster.network !== null && (capabilitiesOf(cluster).controlsHardware || options['fault'] !== 'drop-commits'),
@@ -121,34 +138,71 @@ export const network = defineKind({
   }),
 });
 
-/** Returns the links to and from `nodes`. */
-function linksOf(nodes: readonly string[], cluster: Cluster): Link[] {
+function defaultsAt(port: string | undefined): readonly FaultType[] {
+  return port === undefined ? defaultFaults : portFaults;
+}
+
+function parseFaults(options: NemesisOptions): readonly FaultType[] {
+  const { port } = options;
+  const faults = allowedChoices(options, 'fault', faultTypes, defaultsAt(port));
+  if (port === undefined || faults.every((fault) => defaultsAt(port).includes(fault))) {
+    return faults;
+  }
+  throw new UsageError('bad-nemesis', `nemesis network: fault=${faults[0]} cannot be limited to a port`, {
+    remedy: `Omit port=, or use one of the faults ${portFaults.join(', ')}.`,
+  });
+}
+
+/** Returns undefined without the option `between`. */
+function peersChooser(options: NemesisOptions) {
+  const chooseSides = sidesChooser(options, 'network');
+  if (chooseSides === undefined) {
+    return undefined;
+  }
+  return async (cluster: Cluster) => {
+    const [nodes, peers] = chooseSides(cluster);
+    return { nodes, peers };
+  };
+}
+
+/** Returns the links between `nodes` and `peers`, in both directions. */
+function linksOf(nodes: readonly string[], peers: readonly string[], cluster: Cluster): Link[] {
+  const joins = (node: string, peer: string) => nodes.includes(node) && peers.includes(peer);
   return cluster.nodes
     .flatMap((from) => cluster.nodes.map((to) => ({ from, to })))
-    .filter(({ from, to }) => from !== to && (nodes.includes(from) || nodes.includes(to)))
+    .filter(({ from, to }) => from !== to && (joins(from, to) || joins(to, from)))
     .filter((link) => cluster.partitions.hasLink(link));
 }
 
 function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   const injector = present(cluster.network, 'the backend supports this fault');
-  const { fault, nodes } = target;
-  const links = linksOf(nodes, cluster);
+  const { fault, nodes, peers, port } = target;
+  const links = linksOf(nodes, peers ?? cluster.nodes, cluster);
   const [verb] = wording[fault];
-  const degradation = { ...target, injector, links, condition: toLinkCondition(target, cluster) };
+  const degradation = { ...target, injector, links: atPort(links, port), condition: toLinkCondition(target, cluster) };
+  // The other links stay healthy, so the nodes outside `hit` can make progress if they form a
+  // majority.
+  const reach = peers === undefined ? hitting(cluster, nodes) : reachBetween(cluster, [nodes, peers], links);
+  // A bridge hits no node.
+  const degraded = reach.hit.length > 0 ? reach.hit : [...nodes, ...(peers ?? [])];
+  const isSlow = fault === 'delay' || fault === 'bandwidth' || undefined;
+  const where = peers ? `between ${nodes.join(' ')} and ${peers.join(' ')}` : `on all links of ${nodes.join(' ')}`;
+  const limit = peers ? `, only on the links with ${formatList(peers)}` : '';
+  // `echo` sends pings, and is undefined in a simulation. Pings have a port of their own and use no
+  // connection, so they cannot show a fault on a port or a reset, and would only delay it.
+  const canPing = injector.echo !== undefined && !isReset(fault) && port === undefined;
 
   return {
-    description: `${fault} on all links of ${nodes.join(' ')}`,
-    title: `${verb} ${formatList(nodes.toSorted())}`,
-    effects: [{ kind: 'degraded', nodes, ...((fault === 'delay' || fault === 'bandwidth') && { isSlow: true }) }],
-    // The links between the other nodes stay healthy, so those nodes can make progress if they form
-    // a majority.
-    leavesQuorum: leavesQuorum(cluster, nodes),
+    description: `${fault} ${where}${onPort(port)}`,
+    title: `${verb} ${formatList(nodes.toSorted())}${onPort(port)}${limit}`,
+    effects: [{ kind: 'degraded', nodes: degraded, isSlow, links: peers && links, port }],
+    ...reach,
+    // Heartbeats may be unaffected on another port, so that no node sees a reason to take over.
+    leavesQuorum: reach.leavesQuorum && port === undefined,
     // If a target is a service that the nodes depend on, such as a database, the fault affects
     // every node.
-    hit: nodes.every((node) => servingNodes(cluster).includes(node)) ? nodes : cluster.nodes,
-    // `echo` sends pings, and is undefined in a simulation. Pings use no connection, so they cannot
-    // show a reset, and would only delay the fault.
-    ...(injector.echo === undefined || isReset(fault) ? withCounters(degradation) : withPings(degradation, cluster)),
+    hit: reach.hit.every((node) => servingNodes(cluster).includes(node)) ? reach.hit : cluster.nodes,
+    ...(canPing ? withPings(degradation, cluster) : withCounters(degradation)),
   };
 }
 

@@ -7,9 +7,27 @@ import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
-import { counted, defineKind, type Fault, type NemesisContext, type NemesisOptions } from '../nemesis.ts';
+import {
+  type ChooseTarget,
+  counted,
+  defineKind,
+  type Fault,
+  type NemesisContext,
+  type NemesisOptions,
+  type TargetOf,
+} from '../nemesis.ts';
 import { allowedChoices, caseOption, randomChoiceOption } from '../options.ts';
 import { leavesQuorum, moveFirst, nodeList, parseNodesOption, TargetSelector } from '../targets.ts';
+import {
+  atPort,
+  onPort,
+  parsePort,
+  portField,
+  reachBetween,
+  scopeOptions,
+  sidesChooser,
+  validateSides,
+} from './link-scope.ts';
 import {
   connectivity,
   cutLinks,
@@ -22,6 +40,16 @@ import {
   split,
 } from './partition-shapes.ts';
 
+const targetSchema = (cluster: Cluster) =>
+  v.object({
+    shape: v.picklist(shapes),
+    groups: v.array(nodeList(cluster, 0)) as v.GenericSchema<Groups>,
+    /** Set if the groups are the sides of `between=`, which may overlap or leave machines out. */
+    isBetween: v.optional(v.literal(true)),
+    ...portField,
+  });
+type Partition = TargetOf<typeof targetSchema>;
+
 /** The nemesis that cuts links so that some nodes cannot communicate with others. */
 export const partition = defineKind({
   name: 'partition',
@@ -29,13 +57,14 @@ export const partition = defineKind({
   options: {
     shape: `one of ${shapes.join(', ')} (default: each of these, in random order)`,
     nodes: 'the nodes to isolate, such as n2 or n2+n3; with shape=one-way they still receive messages',
+    ...scopeOptions,
     ...caseOption,
   },
   participle: 'cut off',
   traits: () => ({ stopsBy: 'cut' }),
-  target: (cluster) =>
-    v.object({ shape: v.picklist(shapes), groups: v.array(nodeList(cluster, 0)) as v.GenericSchema<Groups> }),
-  create: (options, context) => {
+  validate: validateSides,
+  target: targetSchema,
+  create: withScope((options, context) => {
     const namedSide = parseSide(options, context);
     const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context);
     // If the nodes run on several machines, start with the `hosts` shape, which separates the
@@ -55,12 +84,34 @@ export const partition = defineKind({
       selector.recordHits(connectivity(cluster.nodes, cutLinks(shape, chosen.groups)).isolated);
       return { shape, ...chosen };
     };
-  },
+  }),
   features: () => ['packet-filter'],
   needsMultipleNodes: true,
   createFault,
   randomOptions: (random, nodeCount) => randomChoiceOption(random, 'shape', feasibleShapes(nodeCount, 1)),
 });
+
+/** Adds the `scopeOptions` to a way of choosing partitions. */
+function withScope(
+  create: (options: NemesisOptions, context: NemesisContext) => ChooseTarget<Partition>,
+): typeof create {
+  return (options, context) => {
+    const port = parsePort(options, 'partition');
+    const chooseSides = sidesChooser(options, 'partition');
+    if (chooseSides === undefined) {
+      const choose = create(options, context);
+      return async (...args) => ({ ...(await choose(...args)), ...port });
+    }
+
+    const shape = options['shape'] ?? 'halves';
+    if (shape !== 'halves' && shape !== 'one-way') {
+      throw new UsageError('bad-nemesis', `nemesis partition: cannot use between= with shape=${shape}`, {
+        remedy: 'Omit shape=, or use shape=one-way to drop only the packets from the first side.',
+      });
+    }
+    return async (cluster) => ({ shape, groups: chooseSides(cluster), isBetween: true, ...port });
+  };
+}
 
 /**
  * Returns the nodes named by the `nodes` option, which form one side of the partition. Returns
@@ -140,25 +191,30 @@ async function chooseGroups(
   }
 }
 
-function createFault({ shape, groups }: { shape: PartitionShape; groups: Groups }, cluster: Cluster): Fault {
-  const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
+function createFault({ shape, groups, isBetween, port }: Partition, cluster: Cluster): Fault {
+  const links = cutLinks(shape, groups).filter((link) => link.from !== link.to && cluster.partitions.hasLink(link));
   const { isolated: hit, hub } = connectivity(cluster.nodes, links);
-  const probe = cluster.partitions.probe?.bind(cluster.partitions);
+  // Probes have a port of their own.
+  const probe = port === undefined ? cluster.partitions.probe?.bind(cluster.partitions) : undefined;
   // The groups of a bridge are its sides and the middle node, which all sides reach. With more than
   // two sides, the cluster is not expected to make progress: only the middle node reaches a
   // majority, and its log may be too old for it to be elected.
   const isStar = shape === 'bridge' && groups.length > 3;
   const [description, title] = describePartition(shape, groups);
+  const reach = isBetween
+    ? reachBetween(cluster, [groups[0] ?? [], groups[1] ?? []], links)
+    : { leavesQuorum: !isStar && leavesQuorum(cluster, hit, links), hit, hub: hub ?? undefined };
+  const isolatesOne = (shape === 'isolate-leader' || shape === 'isolate-one') && hit.length === 1;
 
   return {
-    description,
-    title,
-    verb: (shape === 'isolate-leader' || shape === 'isolate-one') && hit.length === 1 ? 'isolate' : undefined,
-    effects: [{ kind: 'cut', links, shape }],
-    leavesQuorum: !isStar && leavesQuorum(cluster, hit, links),
-    hit,
-    hub: hub ?? undefined,
-    ...(probe === undefined ? countedCut(cluster, links) : probedCut(cluster, links, probe)),
+    description: description + onPort(port),
+    title: title + onPort(port),
+    verb: isolatesOne && port === undefined ? 'isolate' : undefined,
+    effects: [{ kind: 'cut', links, shape, port }],
+    ...reach,
+    // Heartbeats may still pass on another port, so that no node sees a reason to take over.
+    leavesQuorum: reach.leavesQuorum && port === undefined,
+    ...(probe === undefined ? countedCut(cluster, atPort(links, port)) : probedCut(cluster, links, probe)),
   };
 }
 
@@ -166,7 +222,7 @@ type Cut = Pick<Fault, 'inject' | 'heal'>;
 /** Tests the links between containers, and resolves to those that are open. */
 type Probe = () => Promise<readonly Link[]>;
 
-/** Cuts links in a simulation. The cut counts as effective if it dropped at least one packet. */
+/** A cut that cannot be probed. It counts as effective if it dropped at least one packet. */
 function countedCut(cluster: Cluster, links: readonly Link[]): Cut {
   // The counters may include packets that an earlier fault dropped, so those are subtracted.
   let earlierPackets = 0;
@@ -180,7 +236,9 @@ function countedCut(cluster: Cluster, links: readonly Link[]): Cut {
       const packets = (await countDropped(cluster, links)).packets - earlierPackets;
       await cluster.partitions.heal(name);
       const sentence = `packet counters: ${plural(packets, 'packet')} dropped on ${plural(links.length, 'cut link')}`;
-      return { evidence: [sentence], ...counted(packets), observed: { packets } };
+      // An agent that is replaced forgets its counts, so only a simulation's 0 is proof.
+      const effect = cluster.partitions.probe === undefined ? counted(packets) : { effective: packets > 0 };
+      return { evidence: [sentence], ...effect, observed: { packets } };
     },
   };
 }
@@ -226,7 +284,7 @@ function probedCut(cluster: Cluster, links: readonly Link[], probe: Probe): Cut 
 }
 
 function includesLink(links: readonly Link[], link: Link): boolean {
-  return links.some((candidate) => candidate.from === link.from && candidate.to === link.to);
+  return links.some(({ from, to, port }) => from === link.from && to === link.to && port === link.port);
 }
 
 function formatLinks(links: readonly Link[]): string {

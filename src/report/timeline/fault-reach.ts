@@ -1,19 +1,24 @@
 import type { FaultRecord } from '../../checker/verdict.ts';
 import type { Link } from '../../cluster/cluster.ts';
-import { nodesOf, nodesWith } from '../../history/fault-events.ts';
+import { nodesOf } from '../../history/fault-events.ts';
 
-/**
- * What a fault did to the network: the links that it cut, and the nodes with slow or lossy links.
- */
+/** What a fault did to the network. A link that has lost only one port counts as degraded. */
 export interface FaultReach {
   readonly cut: readonly Link[];
+  /** Each is `FROM TO` for one link, or a node's name for all of its links. */
   readonly degraded: readonly string[];
 }
 
 export function faultReach({ effects = [] }: FaultRecord): FaultReach {
+  const namesOf = (links: readonly Link[]) => links.map(({ from, to }) => `${from} ${to}`);
   return {
-    cut: effects.flatMap((effect) => (effect.kind === 'cut' ? effect.links : [])),
-    degraded: nodesWith({ effects }, 'degraded'),
+    cut: effects.flatMap((effect) => (effect.kind === 'cut' && effect.port === undefined ? effect.links : [])),
+    degraded: effects.flatMap((effect) => {
+      if (effect.kind === 'degraded') {
+        return effect.links === undefined ? effect.nodes : namesOf(effect.links);
+      }
+      return effect.kind === 'cut' && effect.port !== undefined ? namesOf(effect.links) : [];
+    }),
   };
 }
 

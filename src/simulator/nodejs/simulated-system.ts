@@ -191,13 +191,13 @@ async function startFunction(
   await runInProcess(() => programOf(loadedSystem, machine.node).simulate?.(machine));
 }
 
-/** Loads a system's module inside a simulated machine. */
-async function loadSystemModule(machine: HookedMachine, definition: SystemDefinition, module: SystemModule | null) {
+/** Creates the simulated process of a system's module, without running it. */
+function programFor(machine: HookedMachine, definition: SystemDefinition, module: SystemModule | null): Program {
   // Without a module no file is run, but the process still needs a path to derive its folder from.
   const file = module?.file ?? process.argv[1] ?? process.cwd();
   const providedModules = module?.harnessModules;
   const { incarnation } = machine;
-  const program = new Program(machine, {
+  return new Program(machine, {
     file,
     start: incarnation,
     arguments: [],
@@ -205,6 +205,11 @@ async function loadSystemModule(machine: HookedMachine, definition: SystemDefini
     providedModules,
     allowed: definition,
   });
+}
+
+/** Loads a system's module inside a simulated machine. */
+async function loadSystemModule(machine: HookedMachine, definition: SystemDefinition, module: SystemModule | null) {
+  const program = programFor(machine, definition, module);
   const loadedSystem =
     module === null ? definition : withRaftLibrary(defaultExportOf(await program.run()) as SystemDefinition);
   return { program, loadedSystem };
@@ -232,6 +237,7 @@ async function startClients(
       simulate: (node) => start(isJoining(node) ? joining : definition, module, node),
     },
     http: definition.program === undefined ? null : createHttpClient(program, clock, staysConnected),
+    httpFrom: (other) => createHttpClient(programFor(other, definition, null), clock, () => false),
     callerClock: () => (isCurrentProcess(program.process) ? machine.clock : clock),
   };
 }

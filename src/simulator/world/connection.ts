@@ -446,8 +446,8 @@ export class Pipe {
   #disconnect(): void {
     const { from, to } = this.#link;
     const { receiver } = this;
-    this.#link.disconnectCount += 1;
-    if (this.#link.disconnectCount % 2 === 0 && receiver?.state === 'open') {
+    this.#link.shared.disconnectCount += 1;
+    if (this.#link.shared.disconnectCount % 2 === 0 && receiver?.state === 'open') {
       receiver.receive('end');
     } else {
       const error = new ChaosError('ECONNRESET', `connection from ${to} to ${from}: connection reset by peer`);

@@ -65,7 +65,7 @@ class Handshake<End extends ConnectionEnd> {
 
   start(): void {
     // The link keeps a record of the ports that have been connected to.
-    this.#route.forward.ports.add(this.#route.address.port);
+    this.#route.forward.shared.ports.add(this.#route.address.port);
     // A dead process cannot open connections, so close its end immediately.
     if (!this.#client.process.alive) {
       this.#client.detach('silent');

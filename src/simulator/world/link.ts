@@ -27,18 +27,13 @@ const maxDuplicateDelayNs = 10e6;
  */
 const maxSegmentDelayNs = 200e6;
 
-/** One direction of a link between two hosts. */
-export class VirtualLink {
+/**
+ * One direction of a link between two hosts. A fault affects all of its connections or, given a
+ * `port`, those whose server listens on that port of either host.
+ */
+export class HostLink {
   readonly from: string;
   readonly to: string;
-  /** The number of `cut` calls without a matching `heal`. The link is up when this is 0. */
-  cutCount = 0;
-  /**
-   * The combined conditions of the faults that degrade the link, such as loss or delay. Null if the
-   * link is not degraded.
-   */
-  degradation: Degradation | null = null;
-  readonly traffic: Record<keyof LinkTraffic, number> = { ...noTraffic };
   /** The ports on `to` that `from` has connected to. */
   readonly ports = new Set<number>();
   /**
@@ -47,12 +42,15 @@ export class VirtualLink {
   queueEndNs = 0;
   /** How many connections on this link have been broken by faults such as `drop-responses`. */
   disconnectCount = 0;
-  readonly #conditions = new Map<string, LinkCondition>();
   /**
    * This link's random number generator. Each link has its own, so traffic on one link does not
    * perturb another link's random sequence.
    */
   readonly random: Random;
+  /** The port of each `cut` without a matching `heal`. */
+  readonly #cuts: (number | undefined)[] = [];
+  readonly #conditions = new Map<string, { readonly condition: LinkCondition; readonly port: number | undefined }>();
+  readonly #byPort = new Map<number, VirtualLink>();
 
   constructor(from: string, to: string, random: Random) {
     this.from = from;
@@ -60,38 +58,100 @@ export class VirtualLink {
     this.random = random;
   }
 
-  cut(): void {
-    this.cutCount += 1;
+  atPort(port: number): VirtualLink {
+    return this.#byPort.getOrInsertComputed(port, () => {
+      const link = new VirtualLink(this);
+      this.#countCuts(link, port);
+      this.#combine(link, port);
+      return link;
+    });
   }
 
-  heal(): void {
-    assert(this.cutCount > 0, () => `cannot heal link ${this.from} to ${this.to}: it is not cut`);
-    this.cutCount -= 1;
+  traffic(port?: number): LinkTraffic {
+    const sum: Record<keyof LinkTraffic, number> = { ...noTraffic };
+    this.#forEach(port, ({ traffic }) => {
+      for (const counter of Object.keys(sum) as (keyof LinkTraffic)[]) {
+        sum[counter] += traffic[counter];
+      }
+    });
+    return sum;
   }
 
-  degrade(fault: string, condition: LinkCondition): void {
+  cut(port?: number): void {
+    this.#cuts.push(port);
+    this.#forEach(port, this.#countCuts);
+  }
+
+  heal(port?: number): void {
+    assert(this.#cuts.includes(port), () => `cannot heal link ${this.from} to ${this.to}: it is not cut`);
+    this.#cuts.splice(this.#cuts.indexOf(port), 1);
+    this.#forEach(port, this.#countCuts);
+  }
+
+  degrade(fault: string, condition: LinkCondition, port?: number): void {
     assert(!this.#conditions.has(fault), () => `fault ${fault} already degrades link ${this.from} to ${this.to}`);
     validateCondition(condition);
-    this.#conditions.set(fault, condition);
-    this.#combine();
+    this.#conditions.set(fault, { condition, port });
+    this.#forEach(port, this.#combine);
   }
 
   restore(fault: string): void {
-    const wasActive = this.#conditions.delete(fault);
-    assert(wasActive, () => `fault ${fault} is not active on link ${this.from} to ${this.to}`);
-    this.#combine();
+    const active = this.#conditions.get(fault);
+    assert(active !== undefined, () => `fault ${fault} is not active on link ${this.from} to ${this.to}`);
+    this.#conditions.delete(fault);
+    if (this.#conditions.values().every(({ condition }) => condition.bandwidthBytesPerS === undefined)) {
+      this.queueEndNs = 0;
+    }
+    this.#forEach(active.port, this.#combine);
   }
 
   isDegradedBy(condition: LinkCondition): boolean {
-    return [...this.#conditions.values()].includes(condition);
+    return this.#conditions.values().some((active) => active.condition === condition);
   }
 
-  #combine(): void {
-    const conditions = [...this.#conditions.values()];
-    if (conditions.every((condition) => condition.bandwidthBytesPerS === undefined)) {
-      this.queueEndNs = 0;
+  #forEach(scope: number | undefined, visit: (link: VirtualLink, port: number) => void): void {
+    for (const [port, link] of this.#byPort) {
+      if (covers(scope, port)) {
+        visit(link, port);
+      }
     }
-    this.degradation = conditions.length === 0 ? null : new Degradation(conditions, this);
+  }
+
+  readonly #countCuts = (link: VirtualLink, port: number): void => {
+    link.cutCount = this.#cuts.filter((scope) => covers(scope, port)).length;
+  };
+
+  readonly #combine = (link: VirtualLink, port: number): void => {
+    const conditions = [...this.#conditions.values()].flatMap((each) =>
+      covers(each.port, port) ? each.condition : [],
+    );
+    link.degradation = conditions.length === 0 ? null : new Degradation(conditions, link);
+  };
+}
+
+const covers = (scope: number | undefined, port: number): boolean => scope === undefined || scope === port;
+
+/** A `HostLink` as the connections to one port see it. */
+export class VirtualLink {
+  readonly from: string;
+  readonly to: string;
+  readonly random: Random;
+  /** What the connections to all ports share. */
+  readonly shared: HostLink;
+  /** The number of `cut` calls without a matching `heal`. The link is up when this is 0. */
+  cutCount = 0;
+  /**
+   * The combined conditions of the faults that degrade the link, such as loss or delay. Null if the
+   * link is not degraded.
+   */
+  degradation: Degradation | null = null;
+  readonly traffic: Record<keyof LinkTraffic, number> = { ...noTraffic };
+
+  constructor(shared: HostLink) {
+    this.from = shared.from;
+    this.to = shared.to;
+    this.random = shared.random;
+    this.shared = shared;
   }
 }
 
@@ -138,7 +198,9 @@ export class Degradation {
   sampleDelays(nowNs: number): MessageDelays | null {
     const { traffic } = this.#link;
     traffic.messages += 1;
-    if (this.#link.queueEndNs - nowNs > maxQueueDelayNs || this.#chance(this.#condition.lossRatio)) {
+    const isQueued = this.#condition.bandwidthBytesPerS !== Infinity;
+    const isQueueFull = isQueued && this.#link.shared.queueEndNs - nowNs > maxQueueDelayNs;
+    if (isQueueFull || this.#chance(this.#condition.lossRatio)) {
       traffic.sent += 1;
       traffic.lost += 1;
       return null;
@@ -229,7 +291,7 @@ export class Degradation {
     if (bandwidthBytesPerS === Infinity) {
       return 0;
     }
-    const link = this.#link;
+    const link = this.#link.shared;
     link.queueEndNs = Math.max(nowNs, link.queueEndNs) + Math.ceil((byteCount * 1e9) / bandwidthBytesPerS);
     return link.queueEndNs - nowNs;
   }

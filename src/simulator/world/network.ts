@@ -22,7 +22,7 @@ import {
 } from './connection.ts';
 import { openConnection, type Route } from './handshake.ts';
 import { invariant } from './invariant.ts';
-import { VirtualLink } from './link.ts';
+import { HostLink, type VirtualLink } from './link.ts';
 import type { VirtualProcess } from './process.ts';
 import { SocketTable } from './sockets.ts';
 import { createSocketWire, createWire, type WireSettings } from './wire.ts';
@@ -43,10 +43,13 @@ export interface MemoryNetwork {
    * identify hosts by name.
    */
   setAddress(host: string, address: string): void;
-  /** Cuts the link from `from` to `to`. Each cut needs its own `heal`. */
-  cut(from: string, to: string): void;
+  /**
+   * Cuts the link from `from` to `to`. Each cut needs its own `heal`. Here and below, `port`
+   * selects the connections whose server listens on that port of either host.
+   */
+  cut(from: string, to: string, port?: number): void;
   /** Undoes one cut. Connections resume at their next retransmission, not immediately. */
-  heal(from: string, to: string): void;
+  heal(from: string, to: string, port?: number): void;
   /**
    * Applies `condition` (delay, loss and so on) to a link until `restore` is called with the same
    * `fault` name. Several conditions can be active at once. Messages already in flight are not
@@ -61,10 +64,10 @@ export interface MemoryNetwork {
    * On connections opened through the `Sockets` interface, the same conditions only cause delays,
    * because lost data is retransmitted as in TCP.
    */
-  degrade(fault: string, from: string, to: string, condition: LinkCondition): void;
+  degrade(fault: string, from: string, to: string, condition: LinkCondition, port?: number): void;
   restore(fault: string, from: string, to: string): void;
   /** Returns the transmission counters for the link from `from` to `to`. */
-  traffic(from: string, to: string): LinkTraffic;
+  traffic(from: string, to: string, port?: number): LinkTraffic;
   /** The ports on `to` that `from` has tried to connect to so far. */
   portsUsed(from: string, to: string): readonly number[];
   /** The host's sockets whose peers have vanished unnoticed. */
@@ -148,17 +151,17 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     },
     setAddress: (name, address) => topology.setAddress(name, address),
 
-    cut: (from, to) => topology.link(from, to).cut(),
-    heal: (from, to) => topology.link(from, to).heal(),
-    degrade: (fault, from, to, condition) => {
+    cut: (from, to, port) => topology.link(from, to).cut(port),
+    heal: (from, to, port) => topology.link(from, to).heal(port),
+    degrade: (fault, from, to, condition, port) => {
       const link = topology.link(from, to);
-      link.degrade(fault, condition);
+      link.degrade(fault, condition, port);
       if (condition.resetRatios?.['reset-idle'] !== undefined) {
         topology.sweepIdle(link, condition);
       }
     },
     restore: (fault, from, to) => topology.link(from, to).restore(fault),
-    traffic: (from, to) => ({ ...topology.link(from, to).traffic }),
+    traffic: (from, to, port) => topology.link(from, to).traffic(port),
     portsUsed: (from, to) => [...topology.link(from, to).ports],
     halfOpenSockets: (name) => [...topology.host(name).sockets.ends].filter((end) => end.isHalfOpen),
     hasStalledSocket: (name) => [...topology.host(name).sockets.ends].some((end) => end.isStalled),
@@ -183,7 +186,7 @@ class Topology {
   readonly #connectTimeoutNs: number;
   readonly #hosts = new Map<string, Host>();
   /** The links, by sender and then by receiver. */
-  readonly #links = new Map<string, Map<string, VirtualLink>>();
+  readonly #links = new Map<string, Map<string, HostLink>>();
   /**
    * Address changes made by `setAddress`. Maps a newly assigned address to its host's name, and an
    * abandoned address to null. Any address not listed here is simply a host's name.
@@ -208,12 +211,9 @@ class Topology {
     }));
   }
 
-  link(from: string, to: string): VirtualLink {
-    const senderLinks = this.#links.getOrInsertComputed(from, () => new Map<string, VirtualLink>());
-    return senderLinks.getOrInsertComputed(
-      to,
-      () => new VirtualLink(from, to, this.#random.fork(`link ${from} ${to}`)),
-    );
+  link(from: string, to: string): HostLink {
+    const senderLinks = this.#links.getOrInsertComputed(from, () => new Map<string, HostLink>());
+    return senderLinks.getOrInsertComputed(to, () => new HostLink(from, to, this.#random.fork(`link ${from} ${to}`)));
   }
 
   setAddress(name: string, address: string): void {
@@ -246,7 +246,7 @@ class Topology {
    * Implements the fault `reset-idle`: every `idleMs`, each idle connection on the link may be
    * reset at random. Stops once `condition` is no longer active.
    */
-  sweepIdle(link: VirtualLink, condition: LinkCondition): void {
+  sweepIdle(link: HostLink, condition: LinkCondition): void {
     this.#clock.schedule(idleMs * 1e6, () => {
       if (!link.isDegradedBy(condition)) {
         return;
@@ -318,8 +318,8 @@ class Topology {
   #routeFrom(name: string, address: Address, to: string | null): Route & { readonly target: Host | undefined } {
     return {
       address,
-      forward: this.link(name, to ?? address.host),
-      reverse: this.link(to ?? address.host, name),
+      forward: this.link(name, to ?? address.host).atPort(address.port),
+      reverse: this.link(to ?? address.host, name).atPort(address.port),
       target: to === null ? undefined : this.#hosts.get(to),
       isValid: () => to === name || this.#hostAt(address.host) === to,
     };

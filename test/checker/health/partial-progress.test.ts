@@ -203,6 +203,20 @@ describe('with shards', () => {
     expect(sharded().fault(1, 20, ['n1', 'n2'], noQuorum).load(2, 19, key, refused).check().valid).toBe(valid);
   });
 
+  test.each([
+    ['all their links', 'n3 n4 n5', undefined, false],
+    ['one port', 'n3 n4 n5', 7000, true],
+    ['some links', 'n3', undefined, true],
+  ])(
+    'if a cut takes %s from most of the shard a, failures in b are judged as they must be',
+    (_, peers, port, valid) => {
+      const hit = ['n1', 'n2'];
+      const links = hit.flatMap((from) => peers.split(' ').map((to) => ({ from, to })));
+      const script = sharded().fault(1, 20, hit, { ...noQuorum, effects: [{ kind: 'cut', links, port }] });
+      expect(script.load(2, 19, 'b1', refused).check().valid).toBe(valid);
+    },
+  );
+
   test('two faults may take the quorum of a shard together, although most nodes are healthy', () => {
     const script = sharded().fault(1, 20, ['n1']).fault(1, 20, ['n2']);
     expect(script.load(2, 19, 'a1', refused).check().valid).toBe(true);

@@ -2,7 +2,7 @@ use strict;
 use warnings;
 use Test::More;
 use Agent::NfQueue;
-use Agent::Packet qw(TCP_RST checksum parse_tcp source_address to_closing total_length truncate_payload);
+use Agent::Packet qw(TCP_RST checksum parse_tcp ports source_address to_closing total_length truncate_payload);
 use Agent::Resets;
 
 # A segment from 10.0.0.1:80 to 10.0.0.2:5000, with the sequence number 1234 and 12 bytes of TCP options.
@@ -16,6 +16,8 @@ sub segment {
 is unpack('H*', checksum(pack 'H*', '0001f203f4f5f6f7')), '220d', 'the checksum matches the example in RFC 1071';
 is unpack('H*', checksum("\x01")), 'feff', 'an odd byte is padded';
 is source_address(segment('')), '10.0.0.1';
+is_deeply [ports(segment(''))], [80, 5000];
+is_deeply [ports(segment('') =~ s/^.{9}\K./\x01/sr)], [], 'ICMP has no ports';
 is parse_tcp(segment(''))->{client_port},    5000;
 is parse_tcp(segment('x'))->{payload_bytes}, 1;
 is parse_tcp(segment(''))->{payload_bytes},  0, 'TCP options are not payload';

@@ -32,7 +32,9 @@ function draw(data: NetworkData, at: number): void {
 
   const links = data.links.map(([a, b]) => {
     const [from, to] = reaches(a, b) ? [a, b] : [b, a];
-    const isDegraded = faults.some(({ degraded }) => degraded.includes(a) || degraded.includes(b));
+    const isDegraded = faults.some(({ degraded }) =>
+      [a, b, `${a} ${b}`, `${b} ${a}`].some((key) => degraded.includes(key)),
+    );
     const classes = `${reaches(to, from) ? 'two-way' : 'one-way'}${isDegraded ? ' degraded' : ''}`;
     return reaches(from, to) && drawLink(data, from, to, classes);
   });

@@ -8,7 +8,7 @@ export const httpError = (status) => Object.assign(new Error(`status ${status}`)
  * Serves `POST /NAME` with a JSON array of arguments by calling `methods[NAME]`. Returns the
  * server.
  */
-export function serve(methods) {
+export function serve(methods, port = process.env.PORT) {
   return createServer(async (request, response) => {
     try {
       const result = await methods[request.url.slice(1)](...(await json(request)));
@@ -16,5 +16,5 @@ export function serve(methods) {
     } catch (error) {
       response.writeHead(error.status ?? 500).end(JSON.stringify(error.message));
     }
-  }).listen(process.env.PORT);
+  }).listen(port);
 }
