@@ -134,8 +134,14 @@ export interface RuleViolation {
 /** Reports the invariant violations recorded in a history. */
 export function checkProtocol(history: readonly Operation[]): CheckerResult {
   const anomalies = eventsOf(history, 'broken-rule').map(({ index, value }) => {
-    const { rule, nodes, sentence } = value;
-    return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
+    const { rule, group, nodes, sentence } = value;
+    return {
+      kind: rule,
+      sentence: `${sentence}.`,
+      operations: [index],
+      nodes,
+      ...(group !== undefined && { details: { group } }),
+    };
   });
   const kinds = [...new Set(anomalies.map(({ kind }) => kind))];
   if (anomalies.length > 0) {

@@ -156,6 +156,8 @@ export type HardCaseValue = ValueOf<typeof hardCase>;
 /** A violation of a protocol rule (`checker/protocol.ts`). `entry` is a log index. */
 export const brokenRule = v.object({
   rule: v.string(),
+  /** Absent for the one group of all serving nodes. */
+  group: v.optional(v.string()),
   nodes: strings,
   sentence: v.string(),
   entry: v.optional(asReported<number>()),

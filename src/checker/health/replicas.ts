@@ -31,7 +31,13 @@ export function checkReplicas(history: readonly Operation[], comparesBytes = fal
   const hint = comparesBytes ? '. If equal states may have different snapshots, set `raftLibrary.digest`' : '';
   const sentence = `The replicas${group === undefined ? '' : ` of group ${group}`} have diverged: at index ${divergence.value.index}, ${second.node} has the digest ${second.digest}, but ${other} ${first.digest}${ending}${hint}.`;
   const nodes = [...new Set([second.node, first.node])];
-  const anomaly = { kind: 'diverged', sentence, operations: [divergence.index], nodes };
+  const anomaly = {
+    kind: 'diverged',
+    sentence,
+    operations: [divergence.index],
+    nodes,
+    ...(group !== undefined && { details: { group } }),
+  };
   return { valid: false, reason: sentence, anomalies: [anomaly] };
 }
 

@@ -78,7 +78,8 @@ export class GroupMonitors {
       const sentence = group === wholeCluster ? violation.sentence : `In group ${group}, ${violation.sentence}`;
       if (!this.#violatedRules.has(rule)) {
         this.#violatedRules.add(rule);
-        recordEvent(record, 'broken-rule', { ...violation, rule, sentence }, { rule });
+        const named = group !== wholeCluster && { group };
+        recordEvent(record, 'broken-rule', { ...violation, rule, sentence, ...named }, { rule });
       }
     };
     // A node must remember its term after a restart only if the system's data survives a kill, and

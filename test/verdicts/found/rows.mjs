@@ -363,7 +363,8 @@ export const rows = [
   },
   {
     name: 'safe-redis-leader',
-    kinds: ['two-leaders'],
+    // The stored results are from before a built-in kind had that name.
+    kinds: ['two-leaders', 'user-defined-two-leaders'],
     module: 'examples/services/leaders/system.ts',
     workload: 'examples/services/leaders/workload.ts',
     correction: { election: 'lease' },
