@@ -138,7 +138,7 @@ export function createNemesis(
     });
   }
 
-  const { stopsBy, holdsThread } = traitsOf(spec);
+  const { stopsBy, holdsThread, erasesData } = traitsOf(spec);
   const chooseTarget = kind.create(spec.options, context);
   return {
     name,
@@ -148,7 +148,8 @@ export function createNemesis(
       const target = await chooseTarget(cluster, first, turn);
       return { target, fault: kind.createFault(target, cluster) };
     },
-    stopsNodes: stopsBy !== undefined && !holdsThread,
+    // An erasure may have to spare its node, so it cannot be relied on to test a failover.
+    stopsNodes: stopsBy !== undefined && !holdsThread && !erasesData,
     impact: kind.impact ?? (kind.injectsFaults?.(spec.options) === false ? 'planned-change' : 'outage'),
   };
 }

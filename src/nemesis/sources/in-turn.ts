@@ -1,10 +1,9 @@
 // One episode after another, each with a single fault or a hard case. `inTurn` yields:
 //
 // 1. the failover test: a long fault that hits the leader, and leaves a quorum;
-// 2. one fault of each other nemesis;
+// 2. one fault of each other nemesis, and then what is left to do under mixed versions;
 // 3. the hard cases, if the cluster holds elections;
-// 4. with several nemeses and elections, another fault of each, and two random episodes; otherwise
-//    only those that undo a first fault, such as the rollback of an upgrade;
+// 4. with several nemeses and elections, another fault of each, and two random episodes;
 // 5. until the time limit, more faults and random episodes by turns.
 //
 // Only a run without a time limit of the user's goes into overtime, for the first four.
@@ -48,6 +47,7 @@ export function* inTurn(context: SourceContext): Iterable<Episode> {
   const round = free.flatMap((nemesis) => times(nemesis.name === 'action' ? actionRepeats : 1, nemesis));
   const tester = yield* failoverTest(context, free, round.length);
   yield* eachOnce(context, round.toSpliced(round.indexOf(tester!), 1));
+  yield* eachOnce(context, underMixedVersions(free));
   yield* hardCasePass(context);
 
   const allowsRandom = () => hasElections(context) && free.some(({ spec }) => casesOf(spec).length > 0);
@@ -57,11 +57,6 @@ export function* inTurn(context: SourceContext): Iterable<Episode> {
     while (randomCount < 2 && allowsRandom() && hasTime(context, 'random', context.overtimeMs)) {
       yield randomEpisode(context, ++randomCount);
     }
-  } else {
-    yield* eachOnce(
-      context,
-      round.filter(({ spec }) => traitsOf(spec).needsSecondFault),
-    );
   }
   for (let turn = 0; round.length > 0 && hasTime(context, 'fault'); turn++) {
     yield singleFault(context, round[turn % round.length]!, 1);
@@ -69,6 +64,16 @@ export function* inTurn(context: SourceContext): Iterable<Episode> {
       yield randomEpisode(context, ++randomCount);
     }
   }
+}
+
+/** The failover test came before the upgrade, so its nemesis strikes again before a rollback. */
+function underMixedVersions(nemeses: readonly Nemesis[]): Nemesis[] {
+  const upgrade = nemeses.find(({ spec }) => traitsOf(spec).mixesVersions);
+  if (upgrade === undefined) {
+    return [];
+  }
+  const testers = nemeses.filter(({ stopsNodes }) => stopsNodes).slice(0, 1);
+  return traitsOf(upgrade.spec).needsSecondFault ? [...testers, upgrade] : testers;
 }
 
 /** Plays the hard cases again and again. If none can be reached, single faults take their place. */

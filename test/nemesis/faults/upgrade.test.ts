@@ -104,10 +104,10 @@ it.each([
   expect(() => specOf({ backend: 'sim', nemeses: [nemesis], nodeCount }, 1)).toThrow(pattern);
 });
 
-it('gets to its rollback after the other faults, even without elections', { tags: 'integration' }, async () => {
+it('gets to its rollback after the other faults', { tags: 'integration' }, async () => {
   const nemeses = ['kill', 'pause', 'upgrade:halfway=rollback'];
   const spec = specOf({ backend: 'sim', nemeses, nodeCount: 2, rate: 10, finalRestart: 'none' }, 1);
   const { results } = await simulateRun({ ...spec, timeLimitMs: 1000 });
   const steps = results.faults.map(({ nemesis, title }) => title?.match(/upgrade only|roll/)?.[0] ?? nemesis);
-  expect([results.valid, ...steps.slice(0, 4)]).toEqual([true, 'upgrade only', 'kill', 'pause', 'roll']);
+  expect([results.valid, ...steps.slice(0, 5)]).toEqual([true, 'upgrade only', 'kill', 'pause', 'kill', 'roll']);
 });

@@ -7,7 +7,7 @@ export default defineSystem({
   kind: 'replicated',
   program: '../services/relays.mjs',
   nodes: 3,
-  survives: ['kill:data=erase', 'partition'],
+  survives: ['kill:data=erase', 'partition:shape=isolate-one'],
   guarantees: () => ({ set: 'eventual' }),
   convergenceMs: 10_000,
   clients: { set: (node) => ({ add: method(node, 'add'), read: method(node, 'read') }) },

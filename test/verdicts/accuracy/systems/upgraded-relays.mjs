@@ -18,5 +18,5 @@ export default defineSystem({
     PORT: String(shared.port),
   }),
   version: (node) => method(node, 'version')(),
-  survives: ({ style }) => ['kill', `upgrade:halfway=${style === 'bad-wire' ? 'stay' : 'rollback'}`],
+  survives: ({ style }) => ['kill:target=one', `upgrade:halfway=${style === 'bad-wire' ? 'stay' : 'rollback'}`],
 });
