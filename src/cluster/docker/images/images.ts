@@ -68,6 +68,8 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
 
   const { name, image } = options.system;
   const upgradeTo = upgradeImageOf(options.system, options.systemOptions ?? {});
+  // Machines with the same source, such as the instances of a dependency, share one build.
+  const builds: { readonly source: ImageSource; readonly built: Promise<BaseImage | null> }[] = [];
   const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
     if (typeof system.image === 'function' && !announcedImages.has(system.image)) {
       announcedImages.add(system.image);
@@ -75,7 +77,10 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
     }
     const source = imageOf(system, options.systemOptions ?? {});
     if (source !== undefined) {
-      return builder.fromSource(system.name, source);
+      const earlier = builds.find((build) => isDeepStrictEqual(build.source, source));
+      const built = earlier?.built ?? builder.fromSource(system.name, source);
+      builds.push({ source, built });
+      return built;
     }
     const program = present(system.program, 'a system must have an image or a program');
     return builder

@@ -108,3 +108,12 @@ it.runIf(await needsDocker())(
     });
   },
 );
+
+it.runIf(await needsDocker())('builds one image for the machines that have the same source', async () => {
+  const { docker } = await connectEngine();
+  const image = { files: { '/opt/test.ts': import.meta.filename } };
+  const shared = defineSystem({ ...system, image, dependencies: { helper: { image: { ...image }, instances: 2 } } });
+  const { node, dependencies } = await podImages(docker, { system: shared, environment: process.env, log });
+  await docker.getImage(node!.reference).remove();
+  expect([...dependencies.values()]).toEqual([node, node]);
+});
