@@ -138,7 +138,7 @@ interface Member {
   readonly peerURLs: readonly string[];
 }
 
-async function status(node: TestedNode): Promise<NodeStatus> {
+export async function status(node: TestedNode): Promise<NodeStatus> {
   const { leader, header, raftTerm, raftIndex } = await node.post<Status>('/v3/maintenance/status', {});
   const members = await listMembers(node);
   return {

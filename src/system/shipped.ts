@@ -29,6 +29,8 @@ export interface ShippedSystem {
   readonly programs?: readonly HostProgram[];
 }
 
+const ioredis = { name: 'ioredis', version: '6' };
+const pg = { name: 'pg', version: '8' };
 const mysql2 = { name: 'mysql2', version: '3', specifiers: ['mysql2/promise'] };
 
 export const shippedSystems: readonly ShippedSystem[] = [
@@ -53,9 +55,11 @@ export const shippedSystems: readonly ShippedSystem[] = [
   { name: 'mongodb', summary: 'a replica set', driver: { name: 'mongodb', version: '6' }, programs: ['micromamba'] },
   { name: 'mysql', summary: 'transactions on one server', driver: mysql2, programs: ['micromamba'] },
   { name: 'nats', summary: 'a replicated JetStream stream', programs: ['go'] },
-  { name: 'postgres', summary: 'transactions on one server', driver: { name: 'pg', version: '8' } },
+  { name: 'patroni', summary: 'PostgreSQL with failover, coordinated by etcd', driver: pg },
+  { name: 'postgres', summary: 'transactions on one server', driver: pg },
   { name: 'rabbitmq', summary: 'a replicated queue', driver: { name: 'amqplib', version: '2' } },
-  { name: 'redis', summary: 'Redis with Sentinel', driver: { name: 'ioredis', version: '6' } },
+  { name: 'redis', summary: 'Redis with Sentinel', driver: ioredis },
+  { name: 'valkey-cluster', summary: 'three shards, with resharding', driver: ioredis, programs: ['micromamba'] },
   { name: 'vault', summary: 'Vault on its Raft storage', programs: ['micromamba'] },
   { name: 'zookeeper', summary: 'a ZooKeeper ensemble', programs: ['mvn'] },
 ];
