@@ -35,6 +35,7 @@ export default defineSystem({
   minNodes: 1,
   survives: ['partition', 'kill', 'pause', 'power', 'network', 'disk', 'transfer', 'membership'],
   status: (node) => node.get('/status'),
+  isRaft: true,
   noOpEntry: true,
   observer: raftTraces({ when: ({ traces }) => traces === 'yes' }),
   actions: {
