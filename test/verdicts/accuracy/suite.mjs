@@ -224,6 +224,8 @@ const systems = [
   styled('replicas', 'bad-vote', 'set', { foundBy: 'hard-cases' }),
   styled('shards', 'ok-plain', 'register', { docker: true }),
   styled('shards', 'bad-no-failover', 'register', { docker: true, kinds: ['no-progress'], foundBy: 'any' }),
+  styled('opaque-owners', 'ok-plain', 'register'),
+  styled('opaque-owners', 'bad-frozen', 'register'),
   styled('coordinated', 'ok-plain', 'unique-ids', { docker: true }),
   styled('coordinated', 'bad-first-member', 'unique-ids', { docker: true, kinds: ['no-progress'], foundBy: 'any' }),
   styled('replaced-mirrors', 'ok-plain', 'set', { docker: true }),
