@@ -2,16 +2,29 @@
 // decides which groups are held to Raft's rules: only those that their definition declares a Raft.
 
 import { generalRules, type RuleViolation } from '../../checker/protocol.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
 import { wholeCluster } from '../../cluster/reports.ts';
 import { recordEvent } from '../../history/events.ts';
+import type { RecordOperation } from '../../history/operation.ts';
 import { keepsData } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import { observerHooksOf } from '../../system/observer.ts';
-import type { Run } from '../run-state.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
+import type { FaultMonitor } from './fault-monitor.ts';
+import type { LoadMonitor } from './load-monitor.ts';
 import { MemberMonitor } from './member-monitor.ts';
 import { digestIntervalMs, ReplicaMonitor } from './replica-monitor.ts';
 import { StatusRules } from './status-rules.ts';
+
+interface MonitoredRun {
+  readonly cluster: Cluster;
+  readonly options: RunSpec;
+  readonly record: RecordOperation;
+  readonly machine: LoadMonitor;
+  readonly faults: FaultMonitor;
+  readonly damagedNodes: ReadonlySet<string>;
+}
 
 interface Monitors {
   readonly isRaft: boolean;
@@ -22,13 +35,13 @@ interface Monitors {
 }
 
 export class GroupMonitors {
-  readonly #run: Run;
+  readonly #run: MonitoredRun;
   readonly #byGroup = new Map<string, Monitors>();
   /** One defect would otherwise be recorded for each of many groups. */
   readonly #violatedRules = new Set<string>();
   #digestTurn = { interval: -1, group: wholeCluster };
 
-  constructor(run: Run) {
+  constructor(run: MonitoredRun) {
     this.#run = run;
   }
 

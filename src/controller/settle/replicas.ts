@@ -217,15 +217,18 @@ function pollDigests(run: Run, view: ClusterView, members: readonly string[], ti
       stats: { indexes },
     };
     const leftOut = reporting.filter((node) => !nodes.includes(node));
-    if (leftOut.length === 0) {
-      return result;
-    }
-    const sentence = `the status of ${formatList(leftOut)} had no digest after the load, so not all final states were compared`;
-    return {
-      ...result,
-      warnings: [{ sentence, topic: 'no-digest' }],
-      ...(nodes.length < 2 && { summary: sentence, untested: true }),
-    };
+    return { ...result, ...describeLeftOut(leftOut, nodes.length) };
+  };
+}
+
+function describeLeftOut(leftOut: readonly string[], comparedCount: number): Partial<Poll> {
+  if (leftOut.length === 0) {
+    return {};
+  }
+  const sentence = `the status of ${formatList(leftOut)} had no digest after the load, so not all final states were compared`;
+  return {
+    warnings: [{ sentence, topic: 'no-digest' }],
+    ...(comparedCount < 2 && { summary: sentence, untested: true }),
   };
 }
 
