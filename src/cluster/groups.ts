@@ -71,6 +71,11 @@ export class Groups {
     return this.#isSharded;
   }
 
+  /** Whether there are shards or coordinators, and not only `wholeCluster`. */
+  get hasNamed(): boolean {
+    return this.#isSharded || this.#coordinators.size > 0;
+  }
+
   /** The shortest pause of `watch` between two polls of a machine. */
   get minPauseMs(): number {
     return this.#reports.minPauseMs;
@@ -105,6 +110,11 @@ export class Groups {
   /** The view of the group that faults are aimed at now. `Cluster.view` returns it. */
   get focused(): ClusterView {
     return this.view(this.#focus);
+  }
+
+  /** The view of all serving nodes, wherever the focus is. */
+  get whole(): ClusterView {
+    return this.view(wholeCluster);
   }
 
   focus(name: string): void {
@@ -172,6 +182,7 @@ export class Groups {
     this.#all = undefined;
     if (!this.#isSharded && this.#servingNodes.includes(node) && !report.byGroup.has(wholeCluster)) {
       this.#isSharded = true;
+      this.#described.delete(wholeCluster);
       this.#names = undefined;
     }
 
@@ -202,12 +213,13 @@ export class Groups {
     // A follower may be out of date, so the leader's word counts first.
     const ranked = states.sort((a, b) => Number(b.isLeader) - Number(a.isLeader) || b.term - a.term);
     const members = this.#coordinators.get(name) ?? this.#membersOf(name, ranked);
+    const isAllShards = this.#isSharded && name === wholeCluster;
     const holder = ranked.find(({ holds }) => holds !== undefined);
     return {
       name,
       members,
       quorum: ranked.find(({ quorum }) => quorum !== undefined)?.quorum ?? Math.floor(members.length / 2) + 1,
-      hasLeader: states.length === 0 || states.some(({ isLeaderless }) => !isLeaderless),
+      hasLeader: !isAllShards && (states.length === 0 || states.some(({ isLeaderless }) => !isLeaderless)),
       isCoordinator: this.#coordinators.has(name),
       holds: holder && ((key) => this.#callHolds(name, holder, key)),
     };

@@ -32,11 +32,11 @@ export async function changeMembership(
   const { voters } = membership;
   let lastOutcome: Outcome<void> = adminFailure('no leader');
   let attempts = 0;
-  await cluster.view.poll(pollIntervalMs, timeoutMs, async () => {
+  await cluster.groups.whole.poll(pollIntervalMs, timeoutMs, async () => {
     // If the system defines no `status` function, the leader is unknown. Try the voters in turn.
     const nextVoter = voters[attempts % voters.length];
     attempts++;
-    const viaNode = cluster.view.hasStatus ? await cluster.view.leader('normal') : nextVoter;
+    const viaNode = cluster.groups.whole.hasStatus ? await cluster.groups.whole.leader('normal') : nextVoter;
     if (viaNode == null) {
       lastOutcome = adminFailure('no leader');
       return null;
@@ -115,7 +115,7 @@ export async function membersReporting(
   { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   const { voters, learners } = membership;
-  const statuses = await cluster.view.recentStatuses([...voters, ...learners]);
+  const statuses = await cluster.groups.whole.recentStatuses([...voters, ...learners]);
   const reportsMembership = (status: ReportedStatus): boolean =>
     status.members === undefined ? acceptUnknown : hasMembers(status, membership);
   return statuses.filter(reportsMembership).map(({ node }) => node);
@@ -136,7 +136,7 @@ export async function awaitMembership(
   { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   let reporters: readonly string[] = [];
-  await cluster.view.poll(pollIntervalMs, timeoutMs, async () => {
+  await cluster.groups.whole.poll(pollIntervalMs, timeoutMs, async () => {
     reporters = await membersReporting(cluster, membership, { acceptUnknown });
     return isMajority(reporters, membership) ? reporters : null;
   });
@@ -150,13 +150,13 @@ export async function awaitMembership(
  * false.
  */
 export async function areAllVoters(cluster: Cluster, timeoutMs: number): Promise<boolean | null> {
-  const leader = await cluster.view.awaitLeader(timeoutMs);
+  const leader = await cluster.groups.whole.awaitLeader(timeoutMs);
   if (leader === null) {
-    return cluster.view.hasStatus ? null : false;
+    return cluster.groups.whole.hasStatus ? null : false;
   }
   const membership = { voters: servingNodes(cluster), learners: [] };
   const [status, reporters] = await Promise.all([
-    cluster.view.status(leader, 'normal'),
+    cluster.groups.whole.status(leader, 'normal'),
     membersReporting(cluster, membership, { acceptUnknown: true }),
   ]);
   return status !== null && hasMembers(status, membership) && isMajority(reporters, membership);
@@ -168,7 +168,7 @@ export async function restoreMembership(cluster: Cluster, timeoutMs: number): Pr
   const endNs = clock.nowNs() + timeoutMs * 1e6;
   const membership = { voters: servingNodes(cluster), learners: [] };
   const outcome = await changeMembership(cluster, membership, timeoutMs);
-  if (!outcome.ok || !cluster.view.hasStatus) {
+  if (!outcome.ok || !cluster.groups.whole.hasStatus) {
     return outcome;
   }
 

@@ -26,13 +26,15 @@ export function faultStepsOf(history: readonly Operation[]): TimedFault[] {
       const [injectedNs = endNs, healingNs = endNs] = ['injected', 'healing'].map((phase) =>
         timesNs.get(`${phase} ${start.fault}`),
       );
+      const { target = {}, group } = declarationOf(start);
       return {
         // A nanosecond later, the fault follows whatever has caused it.
         atMs: ((start.time ?? 0) - startNs + 1) / 1e6,
         forMs: Math.max(0, healingNs - injectedNs) / 1e6,
         kind: 'fault',
         nemesis: start.nemesis,
-        target: declarationOf(start).target ?? {},
+        target,
+        ...(group !== undefined && { group }),
       };
     });
 }

@@ -181,7 +181,14 @@ const nemesisStep = v.object({
 export type NemesisStep = ValueOf<typeof nemesisStep>;
 
 /** A fault whose nodes are known, as in a hard case or a shrunk run. */
-const faultStep = v.object({ ...ownFault, kind: v.literal('fault'), nemesis: v.string(), target: v.looseObject({}) });
+const faultStep = v.object({
+  ...ownFault,
+  kind: v.literal('fault'),
+  nemesis: v.string(),
+  target: v.looseObject({}),
+  /** The group that it is aimed at. By default, that of its episode. */
+  group: v.exactOptional(v.string()),
+});
 export type FaultStep = ValueOf<typeof faultStep>;
 
 /** One of nemesis/hard-cases/, which decides on its faults as it goes. */
@@ -201,6 +208,11 @@ const step = v.variant('kind', [roleStep, nemesisStep, faultStep, hardCaseStep])
 export type EpisodeStep = ValueOf<typeof step>;
 
 export const episodeSchema = v.object({
+  /**
+   * The group that roles such as `leader` refer to. It is empty for all serving nodes together.
+   * That is the default, but each nemesis then takes its groups in turn.
+   */
+  group: v.exactOptional(v.string()),
   /** The node that a random episode is about. An `instance` is a node of a service. */
   focus: v.exactOptional(
     v.object({ role: v.picklist(['leader', 'follower', 'dependency', 'instance']), choice: fraction }),
@@ -220,6 +232,8 @@ export const begunEpisode = v.object({ number: v.number(), episode: episodeSchem
 export const playedEpisode = v.object({
   /** Counts from 1. */
   number: v.number(),
+  /** The episode's `group`. */
+  group: v.optional(v.string()),
   /** The name of the node that was the focus at the end. */
   focus: v.optional(v.string()),
   /** The steps that were taken. A step is skipped if it is impossible, as a second kill is. */

@@ -18,6 +18,8 @@ import type { FaultRecord } from '../checker/verdict.ts';
 import type { Capabilities } from '../cluster/capabilities.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Feature } from '../cluster/features.ts';
+import type { Group } from '../cluster/groups.ts';
+import type { ClusterView } from '../cluster/view.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition, SystemOption } from '../system/definition.ts';
@@ -40,9 +42,11 @@ export interface Nemesis {
   readonly impact: Impact;
   /** Whether its faults make nodes unavailable, as a kill or a partition does. */
   readonly stopsNodes: boolean;
+  /** The groups at which it can be aimed now. See `groupsFor` in aim.ts. */
+  groupsIn(cluster: Cluster): readonly Group[];
   /**
-   * Chooses the next fault. `first` is the preferred node to hit, and defaults to one of the nodes
-   * hit least often. `turn` is the fault's one-based number.
+   * Chooses the next fault, for the group in focus. `first` is the preferred node to hit, and
+   * defaults to one of the nodes hit least often. `turn` is the fault's one-based number.
    */
   choose(cluster: Cluster, first?: string, turn?: number): Promise<ChosenFault>;
 }
@@ -67,6 +71,7 @@ export type FaultTarget = Readonly<Record<string, unknown>>;
 /**
  * Chooses the next fault's target. `first` is the preferred node to hit, if there is one. `turn`
  * is the fault's one-based number. The function may be called more than once for the same fault.
+ * Like `createFault`, it must take `cluster.view` at once, because the next step moves the focus.
  */
 export type ChooseTarget<Target = FaultTarget> = (cluster: Cluster, first?: string, turn?: number) => Promise<Target>;
 
@@ -140,6 +145,13 @@ export interface NemesisKind<Chosen = FaultTarget, Target = FaultTarget> {
   isSwarmDefault?(system: SystemDefinition): boolean;
   /** Whether it applies only to a system with a leader. */
   readonly needsLeader?: true;
+  /**
+   * By default, its faults may hit the machines of dependencies that claim to survive them. Those
+   * on `links` need no claim, and those on `serving-nodes` never hit a dependency.
+   */
+  readonly scope?: 'links' | 'serving-nodes';
+  /** Says why these options cannot work if the nodes report `groups`, or returns undefined. */
+  whyNotSharded?(options: NemesisOptions): string | undefined;
   /** Completes "n1 was never …". Defaults to `hit by NAME`. */
   readonly participle?: string;
   /** Defaults to `outage`. */
@@ -239,9 +251,9 @@ export interface NemesisContext {
   /** The nodes, grouped by the machine they run on. By default, all nodes share one machine. */
   readonly hosts?: readonly (readonly string[])[];
   /**
-   * Returns the last known leader. Set only if faults come too quickly to ask the nodes who leads.
+   * Returns a group's last known leader. Set only if faults come too quickly to ask the nodes.
    */
-  readonly knownLeader?: (() => string | null) | undefined;
+  readonly knownLeader?: ((view: ClusterView) => string | null) | undefined;
 }
 
 /** The options that the user passed to a nemesis, keyed by name. */

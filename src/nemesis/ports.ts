@@ -85,6 +85,7 @@ export interface Write {
 
 export interface AcknowledgedWrite extends Write {
   readonly endNs: number;
+  readonly keys: readonly string[];
 }
 
 /** Reports whether clients are served during a fault. */

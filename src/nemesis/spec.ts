@@ -11,6 +11,7 @@ import type { FaultTraits } from '../system/fault-traits.ts';
 import { kindOf } from '../system/kind.ts';
 import { maySurvive } from '../system/scenarios.ts';
 import type { SystemOptions } from '../system/tuning.ts';
+import { groupsFor, namedGroupOf } from './aim.ts';
 import { action } from './faults/action.ts';
 import { clock } from './faults/clock.ts';
 import { deletePod } from './faults/delete-pod.ts';
@@ -28,7 +29,7 @@ import { restart } from './faults/restart.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
 import type { Nemesis, NemesisContext, NemesisKind, NemesisSpec, UserNemeses } from './nemesis.ts';
-import { formatNemesis } from './options.ts';
+import { formatNemesis, refuseIf } from './options.ts';
 import { parseTiming, timingOptions } from './timing.ts';
 
 /**
@@ -137,6 +138,8 @@ export function createNemesis(
       remedy: 'Add nodes (--nodes 5), or use another nemesis (--nemesis kill).',
     });
   }
+  const namesBoth = namedGroupOf(kind, spec.options) !== undefined && 'nodes' in spec.options;
+  refuseIf(spec, namesBoth, 'may have either group= or nodes=');
 
   const { stopsBy, holdsThread, erasesData } = traitsOf(spec);
   const chooseTarget = kind.create(spec.options, context);
@@ -144,8 +147,12 @@ export function createNemesis(
     name,
     spec,
     timing: parseTiming(formatNemesis(spec), spec.options, timeLimitMs),
+    groupsIn: (cluster) => groupsFor(kind, spec.options, cluster),
     choose: async (cluster, first, turn) => {
+      const { group } = cluster.view;
       const target = await chooseTarget(cluster, first, turn);
+      // Another step may have moved the focus meanwhile.
+      cluster.groups.focus(group);
       return { target, fault: kind.createFault(target, cluster) };
     },
     // An erasure may have to spare its node, so it cannot be relied on to test a failover.

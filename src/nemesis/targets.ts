@@ -1,24 +1,35 @@
 // Chooses the nodes that a fault hits. A run has few faults, so independent random choices would
 // often miss a node or the leader. Instead, a nemesis begins with the leader, cycles through its
-// targets, and prefers the nodes that it has hit least.
+// targets, and prefers the nodes that it has hit least. All targets refer to the group in focus.
 
 import * as v from 'valibot';
 import { present } from '../base/assert.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, type Link, servingNodes, targetNodes } from '../cluster/cluster.ts';
+import type { Group } from '../cluster/groups.ts';
+import { wholeCluster } from '../cluster/reports.ts';
+import type { ClusterView } from '../cluster/view.ts';
 import { coordinatorsOf } from '../system/dependencies.ts';
+import { dispensable, groupOption } from './aim.ts';
 import type { Fault, NemesisContext, NemesisOptions } from './nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from './options.ts';
 
-/** The possible targets of a fault: a number of nodes, or the leader. */
-export const targets = ['one', 'minority', 'majority', 'all', 'leader'] as const;
+/** The targets that any cluster has, from which swarms draw. */
+const commonTargets = ['one', 'minority', 'majority', 'all', 'leader'] as const;
+/** The possible targets of a fault: a number of nodes, or a role. */
+export const targets = [...commonTargets, 'follower'] as const;
+/** The targets that can choose among the nodes of `nodes=`. */
+const shareTargets: readonly string[] = ['one', 'minority', 'majority'];
 export type Target = (typeof targets)[number];
 
-export const nodesOption = { nodes: 'the nodes to target, such as n2 or n2+n3; use instead of target=' };
+export const nodesOption = {
+  nodes: 'the nodes to target, such as n2 or n2+n3; target=one, minority or majority chooses among them',
+};
 
 export const targetOption = {
-  target: `which nodes to target: ${targets.join(', ')} (default: each of these except "all", in random order)`,
+  target: `which nodes to target: ${targets.join(', ')} (default: each of these except "all" and "follower", in random order)`,
+  ...groupOption,
   ...nodesOption,
 };
 
@@ -50,7 +61,7 @@ const aimedTargets = ['one', 'one', 'one', 'minority', 'majority'] as const;
  * the nemesis cycles through the default targets. The rest use a single target, which may be `all`.
  */
 export function randomTargetOption(random: Random): Readonly<Record<string, string>> {
-  return randomChoiceOption(random, 'target', targets);
+  return randomChoiceOption(random, 'target', commonTargets);
 }
 
 const electionWaitMs = 3000;
@@ -86,22 +97,23 @@ export class TargetSelector<Choice extends string> {
   async leaderOrFallback(
     fallback: string,
     cluster: Cluster,
+    view = cluster.view,
   ): Promise<{ readonly node: string; readonly note?: string }> {
-    if (cluster.nodes.length === 1) {
+    if (cluster.nodes.length === 1 || !cluster.groups.get(view.group).hasLeader) {
       return { node: fallback };
     }
 
-    cluster.view.passTurn();
+    view.passTurn();
     const leader =
-      this.#knownLeader && !cluster.view.hasSeveralLeaders
-        ? this.#knownLeader()
-        : await cluster.view.awaitLeader(electionWaitMs * cluster.timeScale);
+      this.#knownLeader && !view.hasSeveralLeaders
+        ? this.#knownLeader(view)
+        : await view.awaitLeader(electionWaitMs * cluster.timeScale);
     if (leader !== null) {
       return { node: leader };
     }
     // If the system under test defines no `status`, its leader is never known, so there is no point
     // in reporting a missing leader.
-    if (!cluster.view.hasStatus) {
+    if (!view.hasStatus) {
       return { node: fallback };
     }
     this.choices.moveToFront(this.#leaderChoice);
@@ -121,12 +133,12 @@ export class TargetSelector<Choice extends string> {
    * leader escaped the previous fault, so it is near the front. If it were never moved, every fault
    * on a majority would hit the leader.
    */
-  async orderLeaderLast(nodes: readonly string[], cluster: Cluster): Promise<readonly string[]> {
+  async orderLeaderLast(nodes: readonly string[], view: ClusterView): Promise<readonly string[]> {
     this.#skipsLeader = !this.#skipsLeader;
     if (!this.#skipsLeader) {
       return nodes;
     }
-    const leader = this.#knownLeader ? this.#knownLeader() : await cluster.view.leader('normal');
+    const leader = this.#knownLeader ? this.#knownLeader(view) : await view.leader('normal');
     return leader === null ? nodes : [...nodes.filter((node) => node !== leader), leader];
   }
 
@@ -161,40 +173,69 @@ export function nodeChooser(options: NemesisOptions, name: string, context: Neme
   const defaults = candidates.filter((target) => allowed.includes(target));
   const selector = new TargetSelector(allowedChoices(options, 'target', allowed, defaults), 'leader', context);
   const named = parseNodesOption(options, name, context);
-  if (named !== undefined && 'target' in options) {
-    throw new UsageError('bad-nemesis', `nemesis ${name}: target= and nodes= are mutually exclusive`, {
+  const { target: given } = options;
+  if (named !== undefined && given !== undefined && !shareTargets.includes(given)) {
+    throw new UsageError('bad-nemesis', `nemesis ${name}: target=${given} and nodes= are mutually exclusive`, {
       remedy: 'Remove one of them.',
     });
   }
 
   return async (cluster: Cluster, first?: string) => {
-    if (named !== undefined) {
+    if (named !== undefined && given === undefined) {
       return { target: 'named', nodes: named };
     }
+    const { view } = cluster;
     const target = selector.choices.next();
-    const nodes = isOnLinks ? cluster.nodes : targetNodes(cluster, name);
+    const machines = isOnLinks ? cluster.nodes : targetNodes(cluster, name);
+    const nodes = named ?? (target === 'all' && view.group === wholeCluster ? machines : inFocus(cluster, machines));
     const shuffled = selector.leastHitFirst(context.random.shuffle(nodes));
     const ordered = first === undefined ? await runningFirst(cluster, shuffled) : moveFirst(first, shuffled);
-    const chosen = await resolve(target, ordered, selector, cluster);
+    const chosen = await resolve(target, ordered, selector, cluster, view);
     selector.recordHits(chosen.nodes);
     return { target, ...chosen };
   };
 }
 
-async function resolve(target: Target, ordered: readonly string[], selector: TargetSelector<Target>, cluster: Cluster) {
+/**
+ * The machines that a fault on the group in focus chooses from. For `wholeCluster`, those are the
+ * `candidates` that are in no coordinator, so they include the other dependencies.
+ */
+export function inFocus({ view, system }: Cluster, candidates: readonly string[]): readonly string[] {
+  const coordinating = [...coordinatorsOf(system).values()].flat();
+  return view.group === wholeCluster ? candidates.filter((node) => !coordinating.includes(node)) : view.members;
+}
+
+/** Up to `count` nodes that all groups can do without, or else the first node. */
+export function minorityOf(ordered: readonly string[], count: number, { groups }: Cluster): readonly string[] {
+  const nodes = dispensable(ordered, count, groups);
+  return nodes.length > 0 ? nodes : ordered.slice(0, 1);
+}
+
+async function resolve(
+  target: Target,
+  ordered: readonly string[],
+  selector: TargetSelector<Target>,
+  cluster: Cluster,
+  view: ClusterView,
+) {
   const count = ordered.length;
   switch (target) {
     case 'one':
       return { nodes: ordered.slice(0, 1) };
     case 'minority':
-      return { nodes: ordered.slice(0, Math.max(1, Math.floor((count - 1) / 2))) };
+      return { nodes: minorityOf(ordered, Math.max(1, Math.floor((count - 1) / 2)), cluster) };
     case 'majority':
-      return { nodes: (await selector.orderLeaderLast(ordered, cluster)).slice(0, Math.floor(count / 2) + 1) };
+      return { nodes: (await selector.orderLeaderLast(ordered, view)).slice(0, Math.floor(count / 2) + 1) };
     case 'all':
       return { nodes: cluster.nodes.filter((node) => ordered.includes(node)) };
     case 'leader': {
-      const { node, ...note } = await selector.leaderOrFallback(present(ordered[0], 'a node'), cluster);
+      const { node, ...note } = await selector.leaderOrFallback(present(ordered[0], 'a node'), cluster, view);
       return { nodes: [node], ...note };
+    }
+    case 'follower': {
+      const members = ordered.filter((node) => view.members.includes(node));
+      const { node: leader, ...note } = await selector.leaderOrFallback('', cluster, view);
+      return { nodes: [members.find((node) => node !== leader) ?? present(ordered[0], 'a node')], ...note };
     }
   }
 }
@@ -246,6 +287,17 @@ export function leavesQuorum(cluster: Cluster, hit: readonly string[], cut: read
   const lost = cluster.nodes.filter((node) => hit.includes(node) || (!serving.includes(node) && isCutOff(node)));
   return (
     lost.every((node) => serving.includes(node) || coordinating.includes(node)) &&
-    cluster.groups.keepQuorumsWithout(lost)
+    cluster.groups.keepQuorumsWithout(lost) &&
+    cluster.groups.all.every((group) => group.name === wholeCluster || hasConnectedQuorum(group, lost, cut))
   );
+}
+
+/**
+ * A bridge or a ring may cut the links within a group, although it cuts off none of its members.
+ */
+function hasConnectedQuorum({ members, quorum }: Group, lost: readonly string[], cut: readonly Link[]): boolean {
+  const left = members.filter((node) => !lost.includes(node));
+  const isCut = (a: string, b: string) =>
+    cut.some(({ from, to }) => (from === a && to === b) || (from === b && to === a));
+  return left.some((hub) => left.filter((node) => !isCut(hub, node)).length >= quorum);
 }

@@ -55,10 +55,12 @@ export interface ClusterChanges<Options extends string = string> {
    * themselves.
    */
   readonly addMember?: (node: TestedNode, member: NodeDescriptor, cluster: ClusterInfo<Options>) => Promise<unknown>;
+  /** `group` is the name of the group that `leader` leads, or empty if `status` has no `groups`. */
   readonly transferLeadership?: (
     leader: TestedNode,
     to: NodeDescriptor,
     cluster: ClusterInfo<Options>,
+    group: string,
   ) => Promise<unknown>;
 }
 

@@ -313,7 +313,8 @@ export interface Dependency
    * The nemeses, such as `kill`, that this dependency is expected to survive. Only these may target
    * the dependency itself. Defaults to none, in which case faults only cut, slow or disrupt its
    * connections. For a worker, the default is `kill`, `pause`, `power`, `restart`, `clock` and
-   * `disk`. Listing `restart` claims that the dependency keeps its data through SIGTERM.
+   * `disk`. Listing `restart` claims that the dependency keeps its data through SIGTERM. Options
+   * limit a claim, as in the system's `survives`: `kill:target=one` kills one instance at a time.
    */
   readonly survives?: readonly string[];
   /**

@@ -23,8 +23,8 @@ export interface HookedDependency extends Dependency {
 /** The part of a dependency that runs on one machine. */
 interface Instance extends HookedDependency {
   /**
-   * The coordinator of which this is one instance. A simulated system lists its instances as its
-   * dependencies, and they must stay one group.
+   * The coordinator or worker of which this is one instance. A simulated system lists its instances
+   * as its dependencies, and they must stay together.
    */
   readonly instanceOf?: string;
 }
@@ -81,7 +81,7 @@ function instancesOf([name, dependency]: [string, Dependency]): readonly (readon
   const { survives = workerFaults, port, ready } = dependency;
   // A worker without a port is ready at once, unless it defines `ready.node`.
   const readiness = port === undefined ? { ready: { node: async () => {}, ...ready } } : {};
-  const instance = { ...dependency, ...readiness, survives, instances: 1 };
+  const instance = { instanceOf: name, ...dependency, ...readiness, survives, instances: 1 };
   return instanceNames(name, dependency).map((each) => [each, instance]);
 }
 
@@ -96,8 +96,8 @@ export function isWorker({ program, port, instances, status }: Dependency): bool
 /** Returns the machines of each dependency that has a `status`, by the dependency's name. */
 export function coordinatorsOf(system: Pick<SystemDefinition, 'dependencies'>): Map<string, string[]> {
   const coordinators = new Map<string, string[]>();
-  for (const [machine, { instanceOf }] of dependenciesOf(system)) {
-    if (instanceOf !== undefined) {
+  for (const [machine, { instanceOf, status }] of dependenciesOf(system)) {
+    if (instanceOf !== undefined && status !== undefined) {
       coordinators.getOrInsert(instanceOf, []).push(machine);
     }
   }
@@ -121,7 +121,7 @@ export function isSupervised(system: Pick<SystemDefinition, 'restart' | 'depende
   return system.restart !== undefined || dependenciesOf(system).get(node)?.intervalMs !== undefined;
 }
 
-/** Whether a dependency is expected to survive the faults of a nemesis, such as `kill`. */
+/** Whether a dependency is expected to survive all faults of a nemesis, such as `kill`. */
 export function survives(dependency: Dependency, nemesis: string): boolean {
   return dependency.survives?.includes(nemesis) === true;
 }

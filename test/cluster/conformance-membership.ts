@@ -80,7 +80,7 @@ export function membershipConformance(subject: () => Cluster): void {
         await runAdmin(
           cluster,
           member,
-          ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
+          ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan, ''),
         );
         const status = await cluster.view.status(observer);
         return status?.leader === transferee && status.term > (leader?.term ?? 0);

@@ -92,7 +92,10 @@ export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], 
   const planned = new Set(isPlanned && hasReplicas ? plannedCases(spec.nemeses).map(({ hardCase }) => hardCase) : []);
   const hasElections =
     spec.system.timing !== null || eventsOf(history, 'episode').some(({ value }) => value.failoversMs.length > 0);
-  const outcome = hasElections ? 'the faults ended first' : 'no election was seen after the loss of a node';
+  const shards = eventsOf(history, 'group').filter(({ value }) => !value.isCoordinator);
+  const areSmall = shards.length > 0 && shards.every(({ value }) => value.members.length < 3);
+  const reason = hasElections ? 'the faults ended first' : 'no election was seen after the loss of a node';
+  const outcome = areSmall ? 'no group has three members' : reason;
   const unplayed = [...planned]
     .filter(({ name }) => !played.some((each) => each.name === name))
     .map(({ name, title }) => ({ name, title, reached: false, outcome, faults: [] }));

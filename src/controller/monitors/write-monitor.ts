@@ -34,7 +34,7 @@ export class RecentWrites implements WriteMonitor, CallObserver {
     }
   }
 
-  onCompletion({ isWrite, node, beginNs, endNs, completion, outcome }: ClientCall): void {
+  onCompletion({ isWrite, node, beginNs, endNs, completion, outcome, keys }: ClientCall): void {
     if (!isWrite) {
       if (isServed(outcome)) {
         this.#readBeginsNs.served = Math.max(this.#readBeginsNs.served, beginNs);
@@ -46,7 +46,7 @@ export class RecentWrites implements WriteMonitor, CallObserver {
       keep(this.#indeterminate, { node: responder, beginNs });
     } else if (type === 'ok') {
       this.#count++;
-      keep(this.#acknowledged, { node: responder, beginNs, endNs });
+      keep(this.#acknowledged, { node: responder, beginNs, endNs, keys });
       this.#writtenNs.set(node, Math.max(beginNs, this.#writtenNs.get(node) ?? 0));
     }
 

@@ -7,7 +7,7 @@ import { wholeCluster } from '../../cluster/reports.ts';
 import { earlyEnds } from '../../history/early-end.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
-import { groupsAreLed, hasNamedGroups } from '../settle/groups-serve.ts';
+import { groupsAreLed } from '../settle/groups-serve.ts';
 import { commitIndexesAdvance, leaderCommitsItsLog, membersAgree } from '../settle/replicas.ts';
 import { type Condition, type Poll, settle } from '../settle/settle.ts';
 
@@ -49,7 +49,7 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
 
   const isUnseen = (group: string) => !isCaughtUp || group !== cluster.view.group;
   const hasUnseen = cluster.groups.all.some(({ name }) => isUnseen(name));
-  let isStuck = hasNamedGroups(run) && (await isStuckOn({ ...groupsAreLed(run), check: null }));
+  let isStuck = run.cluster.groups.hasNamed && (await isStuckOn({ ...groupsAreLed(run), check: null }));
   isStuck ||= hasUnseen && (await isStuckOn(leaderCommitsItsLog(run, isUnseen), pauseLoad));
   isStuck ||= hasUnseen && (await isStuckOn(commitIndexesAdvance(run, isUnseen), pauseLoad));
   isStuck ||= await isStuckOn(membersAgree(run, servingNodes(cluster), isDisturbed), pauseLoad);

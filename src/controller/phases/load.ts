@@ -4,13 +4,16 @@
 import { asChaosError } from '../../base/errors.ts';
 import { cancellableSleep, deadlineAfter, sleep } from '../../base/ports/clock.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import { earlyEnds } from '../../history/early-end.ts';
 import { recordEvent } from '../../history/events.ts';
+import { requireGroups, Turns } from '../../nemesis/aim.ts';
+import type { NemesisContext } from '../../nemesis/nemesis.ts';
 import { Countdown } from '../../nemesis/player/countdown.ts';
 import { Player } from '../../nemesis/player/player.ts';
 import type { PlayerDeps } from '../../nemesis/ports.ts';
 import { sources } from '../../nemesis/sources/sources.ts';
-import { createNemesis } from '../../nemesis/spec.ts';
+import { createNemesis, getNemesisKind } from '../../nemesis/spec.ts';
 import { rulesOf } from '../kinds.ts';
 import { followVerdict } from '../monitors/verdict-monitor.ts';
 import type { Run } from '../run-state.ts';
@@ -24,6 +27,9 @@ import { staysStuck } from './between-faults.ts';
  */
 export async function applyLoadAndFaults(run: Run): Promise<void> {
   const { options, clients, context } = run;
+  for (const spec of options.nemeses) {
+    await requireGroups(spec, getNemesisKind(spec.name, context.definitions.userNemeses), run.cluster);
+  }
   context.onPhase('running');
   if (options.plannedOperations === undefined) {
     clients.start();
@@ -94,7 +100,8 @@ function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
   });
 
   const { nodes, hosts } = cluster;
-  const knownLeader = source === 'overlap' ? () => cluster.view.triggers.leader() : undefined;
+  const knownLeader: NemesisContext['knownLeader'] =
+    source === 'overlap' ? (view) => view.triggers.leader() : undefined;
   const nemeses = options.nemeses.map((spec, index) =>
     createNemesis(
       spec,
@@ -126,6 +133,9 @@ function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
       nemeses,
       random,
       played: player.played,
+      writes,
+      group: cluster.groups.get(wholeCluster),
+      turns: new Turns(),
       electionTimeoutMs: system.timing?.electionTimeoutMs,
       hasSpareReplica: hasSpareReplica({ system: cluster.system, nodeCount: options.nodes.length }),
       episodeCount: options.episodes,

@@ -8,6 +8,7 @@ import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import {
   fitsClusterSize,
   fitsPlatform,
+  isModule,
   nemesisKinds,
   nemesisSpec,
   parseNemesis,
@@ -16,9 +17,11 @@ import {
 import { hasTiming } from '../../nemesis/timing.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { coordinatorsOf } from '../../system/dependencies.ts';
 import { upgradeImageOf } from '../../system/image.ts';
 import { listedFaults } from '../../system/scenarios.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
+import { dependencyNemeses } from './dependency-claims.ts';
 import {
   hasSpareReplica,
   machineCountOf,
@@ -35,20 +38,38 @@ const defaultTolerated = ['partition', 'kill', 'pause'];
 
 /** The faults that scenarios may use. A scenario must keep their options, such as `target=one`. */
 export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] {
-  const { given, isRandomized } = context;
+  const { system, given, isRandomized } = context;
   const claimed = withActions(isRandomized ? simulatedFaults(context) : claimedFaults(context), context);
-  // A bare name, such as `--nemesis kill`, inherits the options of the system's claims for it.
-  const named = given.nemeses?.flatMap((spec) => {
-    const claims = claimed.filter((claim) => claim.name === spec.name && !hasTiming(claim));
-    return Object.keys(spec.options).length === 0 && claims.length > 0 ? claims : [spec];
-  });
+  const named = given.nemeses?.flatMap((spec) => withClaimedOptions(spec, claimed, system));
   // A system that survives damaged files and other faults need not survive both at once.
   const undamaged = claimed.filter((spec) => !traitsOf(spec).damagesFiles);
-  const fitting = (named ?? (undamaged.length > 0 ? undamaged : claimed)).filter((spec) => fitsCluster(context, spec));
+  const own = undamaged.length > 0 ? undamaged : claimed;
+  const fitting = (named ?? [...own, ...dependencyNemeses(system, own)]).filter((spec) => fitsCluster(context, spec));
   // A swarm picks omitted options at random, so set `shape` if `wipe` is the only possible value.
   return fitting.map((spec) =>
     isRandomized && onlyWipes(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
   );
+}
+
+/**
+ * A bare name, such as `--nemesis kill`, inherits the options of the claims for it: the system's,
+ * and those of its dependencies. With nothing but `group=`, it inherits those of that group.
+ */
+function withClaimedOptions(spec: NemesisSpec, claimed: readonly NemesisSpec[], system: SystemDefinition) {
+  const { group, ...others } = spec.options;
+  if (Object.keys(others).length > 0 || isModule(spec.name)) {
+    return [spec];
+  }
+  const alike = (claims: readonly NemesisSpec[]) =>
+    claims.filter((claim) => claim.name === spec.name && !hasTiming(claim));
+  const orSpec = (claims: readonly NemesisSpec[]) => (claims.length > 0 ? claims : [spec]);
+  if (group === undefined) {
+    const own = orSpec(alike(claimed));
+    return [...own, ...alike(dependencyNemeses(system, own))];
+  }
+  const claims = alike(coordinatorsOf(system).has(group) ? dependencyNemeses(system, []) : claimed);
+  const ofGroup = claims.filter(({ options }) => !('nodes' in options) && (options['group'] ?? group) === group);
+  return orSpec(ofGroup.map((claim) => withNemesisOptions(claim, { group })));
 }
 
 /**
@@ -173,7 +194,7 @@ export function finalPowerCutOf(
  */
 function mayCrashAll({ options }: NemesisSpec): boolean {
   const isTargetFree = Object.keys(options).every((name) => ['every', 'for', 'files'].includes(name));
-  return isTargetFree || (options['target'] === 'all' && options['signal'] !== 'term');
+  return isTargetFree || (options['target'] === 'all' && options['signal'] !== 'term' && !('group' in options));
 }
 
 /**

@@ -14,6 +14,7 @@ import { sleep } from '../../base/ports/clock.ts';
 import { minFailures } from '../../checker/health/liveness.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { restoreMembership, wasDeclined } from '../../cluster/membership.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import { callAction } from '../../nemesis/actions/action-fault.ts';
 import { type ActionCall, actionLogOf } from '../../nemesis/actions/action-log.ts';
 import { changeInTurn } from '../../nemesis/faults/membership.ts';
@@ -35,6 +36,8 @@ interface DueAction {
   readonly isRepeatable: boolean;
   /** Set if the action may have nothing to do without new writes, as a snapshot may. */
   readonly needsWrites?: true;
+  /** The group whose leader `attempt` gets. By default, that of all serving nodes. */
+  readonly group?: string;
   /** Resolves to null on success. `turn` counts the earlier attempts. */
   attempt(leader: string | null, turn: number): Promise<Failure | null>;
 }
@@ -44,7 +47,7 @@ const noWritesDoubt =
 
 /** Returns a condition for each action to repeat, in the order in which they must run. */
 export function actionsWorkAgain(run: Run): Condition[] {
-  const { calls, changes, hasTransferred } = actionLogOf(run.cluster);
+  const { calls, changes, transferredGroup } = actionLogOf(run.cluster);
   const restartFollows = run.options.finalRestart === 'all';
 
   const due = [...calls]
@@ -55,7 +58,8 @@ export function actionsWorkAgain(run: Run): Condition[] {
   if (change !== undefined && !(restartFollows && changes.at(-1)!.hasSucceeded)) {
     due.push(membershipChange(run, change.hasLearners));
   }
-  return (hasTransferred ? [...due, transfer(run)] : due).map((action) => worksAgain(run, action));
+  const group = run.cluster.groups.all.find(({ name, members }) => name === transferredGroup && members.length > 1);
+  return (group ? [...due, transfer(run, group.name)] : due).map((action) => worksAgain(run, action));
 }
 
 /**
@@ -68,7 +72,10 @@ function endsWithFailure(calls: readonly ActionCall[]): boolean {
   return [...latest.values()].includes(false);
 }
 
-function worksAgain(run: Run, { name, isRepeatable, needsWrites, attempt }: DueAction): Condition {
+function worksAgain(
+  run: Run,
+  { name, isRepeatable, needsWrites, group = wholeCluster, attempt }: DueAction,
+): Condition {
   const { cluster, clients, writes, options } = run;
   let start: { readonly timeNs: number; readonly writeCount: number } | undefined;
   let attempts = 0;
@@ -78,7 +85,7 @@ function worksAgain(run: Run, { name, isRepeatable, needsWrites, attempt }: DueA
     attempts++;
     run.context.onWait?.(`the action ${name} to succeed again`);
     const isLate = deadline.isExpired();
-    const failure = await attempt(await cluster.view.leader(), attempts - 1);
+    const failure = await attempt(await cluster.groups.view(group).leader(), attempts - 1);
     if (failure === null) {
       return { gaps: [], summary: `${name} worked again` };
     }
@@ -159,7 +166,7 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
 function membershipChange(run: Run, demotes: boolean): DueAction {
   const { cluster, options } = run;
   const attempt = async (leader: string | null, turn: number): Promise<Failure | null> => {
-    const follower = followerAt(run, leader, turn);
+    const follower = followerAt(servingNodes(cluster), leader, turn);
     const voters = servingNodes(cluster).filter((node) => node !== follower);
     const [change] = await changeInTurn(cluster, [{ voters, learners: demotes ? [follower] : [] }]);
     const restored = await restoreMembership(cluster, options.recoveryTimeoutMs / minFailures);
@@ -172,9 +179,11 @@ function membershipChange(run: Run, demotes: boolean): DueAction {
 }
 
 /** Transfers the leadership. Any new leader will do, as the chosen node does not always win. */
-function transfer(run: Run): DueAction {
+function transfer({ cluster }: Run, group: string): DueAction {
+  const view = cluster.groups.view(group);
   const attempt = async (leader: string | null, turn: number): Promise<Failure | null> => {
-    const { witness, error, isDeclined = false } = await transferTo(run.cluster, followerAt(run, leader, turn));
+    const follower = followerAt(view.members, leader, turn);
+    const { witness, error, isDeclined = false } = await transferTo(cluster, follower, view);
     // The witness is a node whose status confirms that the transfer has happened.
     if (witness !== null) {
       return null;
@@ -182,16 +191,16 @@ function transfer(run: Run): DueAction {
     if (error !== null) {
       return { error, isExcused: isDeclined };
     }
-    const current = await run.cluster.view.leader();
+    const current = await view.leader();
     return current !== null && current !== leader
       ? null
       : { error: 'no other node became the leader', isExcused: true };
   };
-  return { name: 'transferLeadership', isRepeatable: true, attempt };
+  return { name: 'transferLeadership', isRepeatable: true, group, attempt };
 }
 
 /** Picks another follower for each attempt, because a system may refuse a particular one. */
-function followerAt({ cluster }: Run, leader: string | null, turn: number): string {
-  const followers = servingNodes(cluster).filter((node) => node !== leader);
+function followerAt(members: readonly string[], leader: string | null, turn: number): string {
+  const followers = members.filter((node) => node !== leader);
   return followers[turn % followers.length]!;
 }

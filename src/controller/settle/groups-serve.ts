@@ -22,14 +22,10 @@ import type { Condition, Poll } from './settle.ts';
 const candidatesPerGroup = 20;
 const maxNamedKeys = 3;
 
-export function hasNamedGroups({ cluster }: Run): boolean {
-  return cluster.groups.all.some(({ name }) => name !== wholeCluster);
-}
-
 /** What must hold of the shards and coordinators once every node serves a client. */
 export function groupConditions(run: Run): Condition[] {
   const { isSharded } = run.cluster.groups;
-  return [...(hasNamedGroups(run) ? [groupsAreLed(run)] : []), ...(isSharded ? [groupsServe(run)] : [])];
+  return [...(run.cluster.groups.hasNamed ? [groupsAreLed(run)] : []), ...(isSharded ? [groupsServe(run)] : [])];
 }
 
 /** Each shard and coordinator has a leader or, if it needs none, a quorum of members. */

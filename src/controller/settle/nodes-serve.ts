@@ -17,7 +17,7 @@ import type { Completion } from '../../system/tested-node.ts';
 import { clientBugCode, typeErrorCode } from '../../workload/client-bugs.ts';
 import { type CrashState, survivorTimeoutMs } from '../monitors/crash-monitor.ts';
 import type { Run } from '../run-state.ts';
-import { groupsAreLed, hasNamedGroups } from './groups-serve.ts';
+import { groupsAreLed } from './groups-serve.ts';
 import { findDownLinks, requireWorkingHarness } from './harness.ts';
 import { describeOutage, type SilentNode } from './outage.ts';
 import { type Condition, inDoubt, type Poll } from './settle.ts';
@@ -137,7 +137,7 @@ class Recovery {
       exitedMajority: run.crashes.isClusterDead ? run.crashes.exitedNodes : [],
       askedNodes,
       statuses: await whole.statuses(askedNodes),
-      unledGroups: hasNamedGroups(run) ? (await groupsAreLed(run).poll(this.#deadline)).summary : undefined,
+      unledGroups: run.cluster.groups.hasNamed ? (await groupsAreLed(run).poll(this.#deadline)).summary : undefined,
     });
     return { ...common, ...outage };
   }

@@ -13,6 +13,7 @@ import { existingNodesOf } from '../../system/image.ts';
 import { listedFaults, listedScenarios } from '../../system/scenarios.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { clientOpener, getWorkload, workloads } from '../../workload/workloads.ts';
+import { claimantsOf, nemesisOfClaim } from '../scenarios/dependency-claims.ts';
 
 /** The run settings that a system's definition is validated against. */
 interface RunContext {
@@ -54,8 +55,12 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
   for (const scenario of listedScenarios(system, run.options)) {
     checkField(`the scenario ${scenario.name}`, () => checkScenario(scenario, system, run));
   }
-  for (const [name, { survives = [] }] of dependenciesOf(system)) {
-    checkField(`dependencies.${name}.survives`, () => survives.map((nemesis) => getNemesisKind(nemesis)));
+  for (const claimant of claimantsOf(system)) {
+    checkField(`dependencies.${claimant.name}.survives`, () => {
+      for (const spec of claimant.claims.flatMap((claim) => nemesisOfClaim(claim, claimant) ?? [])) {
+        checkSurvives(spec, system, run);
+      }
+    });
   }
 
   checkField('clients', () => {

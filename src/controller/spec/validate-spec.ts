@@ -4,7 +4,9 @@ import { UsageError } from '../../base/errors.ts';
 import { formatList } from '../../base/format.ts';
 import { seededRandom } from '../../base/random.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import type { Episode, EpisodeStep, FaultStepKind } from '../../history/episode.ts';
+import { mayAimAt } from '../../nemesis/aim.ts';
 import { casesOf, lendsFaults, plannedCases } from '../../nemesis/hard-cases/cases.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { isFaultStep, stepsOf } from '../../nemesis/player/fault-steps.ts';
@@ -94,7 +96,10 @@ export function validateNemeses(spec: RunSpec, definitions: Definitions): void {
 /** Stored episodes may come from anyone, and must not get a correct system blamed. */
 function validatePlannedEpisodes(spec: RunSpec, system: SystemDefinition, { userNemeses }: Definitions): void {
   const { nemeses, plannedEpisodes = [] } = spec;
-  const isAllowed = (step: EpisodeStep, { focus }: Episode): boolean => {
+  const isAllowed = (step: EpisodeStep, { focus, group = wholeCluster }: Episode): boolean => {
+    const aimed = nemeses.filter(({ name, options }) =>
+      mayAimAt(group, getNemesisKind(name, userNemeses), options, system),
+    );
     switch (step.kind) {
       case 'nemesis':
         return step.nemesis < nemeses.length;
@@ -103,13 +108,15 @@ function validatePlannedEpisodes(spec: RunSpec, system: SystemDefinition, { user
       case 'hard-case':
         return (
           spec.nodes.length > 2 &&
-          plannedCases(nemeses).some(({ hardCase, nemesis }) => hardCase.name === step.name && nemesis === step.nemesis)
+          plannedCases(aimed).some(({ hardCase, nemesis }) => hardCase.name === step.name && nemesis === step.nemesis)
         );
       default: {
         // A correct system can lose data if several nodes are wiped.
         const { kind, target } = step;
-        const hasNemesis = (kind: FaultStepKind) => nemeses.some((each) => stepsOf(each, system).includes(kind));
-        const hasFocus = focus !== undefined && (spec.nodes.length > 2 || !['leader', 'follower'].includes(focus.role));
+        const hasNemesis = (kind: FaultStepKind) => aimed.some((each) => stepsOf(each, system).includes(kind));
+        const hasFocus =
+          focus !== undefined &&
+          (spec.nodes.length > 2 || group !== wholeCluster || !['leader', 'follower'].includes(focus.role));
         return !isFaultStep(kind) || (hasFocus && hasNemesis(kind) && (kind !== 'replace' || target === 'focus'));
       }
     }

@@ -17,12 +17,12 @@ interface ActionLog {
    * learners. A change counts as a success only if the nodes confirmed it.
    */
   readonly changes: { readonly hasLearners: boolean; readonly hasSucceeded: boolean }[];
-  /** Whether the nodes have confirmed at least one leadership transfer. */
-  hasTransferred: boolean;
+  /** The group of the latest leadership transfer that the nodes have confirmed. */
+  transferredGroup?: string | undefined;
 }
 
 const logs = new WeakMap<Cluster, ActionLog>();
 
 export function actionLogOf(cluster: Cluster): ActionLog {
-  return logs.getOrInsertComputed(cluster, () => ({ calls: new Map(), changes: [], hasTransferred: false }));
+  return logs.getOrInsertComputed(cluster, () => ({ calls: new Map(), changes: [] }));
 }

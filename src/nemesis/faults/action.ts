@@ -6,13 +6,15 @@
 
 import { UsageError } from '../../base/errors.ts';
 import type { Breakpoint } from '../../cluster/breakpoints.ts';
-import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { listedFaults } from '../../system/scenarios.ts';
 import { type ActionTarget, createActionFault, targetSchema } from '../actions/action-fault.ts';
 import { type InnerFault, innerFaults, pointsOf } from '../actions/action-points.ts';
+import { groupOption } from '../aim.ts';
 import { type ChooseTarget, defineKind, type NemesisContext, type NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { moveFirst, parseNodesOption } from '../targets.ts';
@@ -24,7 +26,9 @@ type FaultChoice = (typeof faultChoices)[number];
 export const action = defineKind({
   name: 'action',
   summary: "runs the system's actions, such as a compaction, and injects faults while they run",
+  scope: 'serving-nodes',
   options: {
+    ...groupOption,
     name: 'the action to run (default: each action, in random order)',
     nodes: 'the nodes that may run the action and get the fault, such as n2 or n2+n3',
     fault: `one of ${faultChoices.join(', ')} (default: the faults that the system is expected to survive, or kill if before= or after= is given)`,
@@ -108,6 +112,8 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
   let lastHit: string | undefined;
 
   return async (cluster, first) => {
+    const { view } = cluster;
+    const { members } = view;
     names ??= new ShuffledCycle(actionNames(options, cluster.system), random);
     faults ??= new ShuffledCycle<FaultChoice>(
       fixedFault === undefined
@@ -117,15 +123,15 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
     );
     // `knownLeader` is set only if faults must come in quick succession, with no time to wait.
     if (lastHit !== undefined && knownLeader === undefined) {
-      await awaitRecovery(cluster, lastHit);
+      await awaitRecovery(cluster, view, lastHit);
     }
     lastHit = undefined;
 
     const name = names.next();
     const points = pointsOf(cluster, name);
-    const leader = await currentLeader(cluster, context);
+    const leader = await currentLeader(view, context);
     const preferred = points.needsLeader && random.fraction() >= followerRetryShare ? leader : first;
-    const shuffled = random.shuffle(namedNodes ?? servingNodes(cluster));
+    const shuffled = random.shuffle(namedNodes ?? members);
     const [node, ...others] = moveFirst(preferred ?? '', shuffled) as [string, ...string[]];
     // A follower's peer is the leader if possible, so that its events match those of the rehearsal.
     const [peer = node] = moveFirst(leader ?? '', others);
@@ -145,8 +151,8 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
   };
 }
 
-async function currentLeader(cluster: Cluster, { knownLeader }: NemesisContext): Promise<string | null> {
-  return knownLeader === undefined ? ((await cluster.view.leaderIfKnown()) ?? null) : knownLeader();
+async function currentLeader(view: ClusterView, { knownLeader }: NemesisContext): Promise<string | null> {
+  return knownLeader === undefined ? ((await view.leaderIfKnown()) ?? null) : knownLeader(view);
 }
 
 /** Whether the system survives a fault inside an action, at least with some of its options. */
@@ -172,16 +178,17 @@ const returnPollMs = 100;
  * Waits until the node of the last strike responds again and, if the system reports a status, until
  * there is a leader. Otherwise the next action might fail at once, and test nothing.
  */
-async function awaitRecovery(cluster: Cluster, node: string): Promise<void> {
-  await cluster.view.poll(returnPollMs, returnTimeoutMs * cluster.timeScale, async () => {
+async function awaitRecovery(cluster: Cluster, view: ClusterView, node: string): Promise<void> {
+  const { hasLeader } = cluster.groups.get(view.group);
+  await view.poll(returnPollMs, returnTimeoutMs * cluster.timeScale, async () => {
     const { state, connection } = await cluster.observe(node);
     // It is no use to wait for a node that another fault has stopped.
     if (state !== 'running') {
       return true;
     }
-    if (!cluster.view.hasStatus) {
+    if (!view.hasStatus) {
       return connection === 'accepted' || null;
     }
-    return (await cluster.view.status(node, 'normal')) && cluster.view.leader('normal');
+    return (await view.status(node, 'normal')) && (!hasLeader || view.leader('normal'));
   });
 }

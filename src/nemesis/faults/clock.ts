@@ -222,8 +222,9 @@ async function readClocks(
     return state === 'dead' ? null : clocks.read(node);
   }
 
-  const status = await cluster.view.status(node, 'normal');
-  if (status === null && cluster.view.hasStatus) {
+  const { whole } = cluster.groups;
+  const status = await whole.status(node, 'normal');
+  if (status === null && whole.hasStatus) {
     return null;
   }
   const { nowNs, wallMs, boot } = status ?? {};

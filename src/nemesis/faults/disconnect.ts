@@ -13,6 +13,7 @@ export const disconnect = defineKind({
     ...targetOption,
     drop: 'requests: nothing passes; responses: requests arrive, and a reset replaces each response (default: both)',
   },
+  scope: 'serving-nodes',
   participle: 'cut off from clients',
   traits: () => ({ cutsClients: true }),
   validate: (spec, { nodes }) => {

@@ -63,6 +63,10 @@ export const disk = defineKind({
     simulatedOption: files === undefined && fault === 'rollback' ? 'fault=rollback' : undefined,
   }),
   validate: (spec, run) => ('files' in spec.options ? validateDamage : validateRollback)(spec, run),
+  whyNotSharded: ({ files, fault, nodes }) =>
+    fault === 'rollback' || (files !== undefined && nodes === undefined)
+      ? 'the nodes that it chooses may hold the last good copy of some group'
+      : undefined,
   target: (cluster) => v.lazy((target) => ('files' in recordOf(target) ? damageSchema : impairmentSchema)(cluster)),
   create: (options, context) => {
     if ('files' in options) {
@@ -70,9 +74,10 @@ export const disk = defineKind({
     }
     const { random } = context;
     const cycle = new ShuffledCycle(allowedChoices(options, 'fault', allFaultTypes, faultTypes), random);
-    if (options['fault'] === 'rollback' && ('target' in options || 'nodes' in options || context.nodes.length < 3)) {
+    const isAimed = ['target', 'group', 'nodes'].some((option) => option in options);
+    if (options['fault'] === 'rollback' && (isAimed || context.nodes.length < 3)) {
       throw new UsageError('bad-nemesis', 'nemesis disk: fault=rollback chooses one of several followers', {
-        remedy: 'Omit target= and nodes=, and run at least three nodes.',
+        remedy: 'Omit target=, group= and nodes=, and run at least three nodes.',
       });
     }
     const choose = nodeChooser(options, 'disk', context);

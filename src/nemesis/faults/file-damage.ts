@@ -64,8 +64,8 @@ export function damageChooser(options: NemesisOptions, context: NemesisContext) 
       remedy: 'Give a pattern for the end of the path, as in disk:files=*.wal.',
     });
   }
-  if ('target' in options || 'delay' in options) {
-    throw new UsageError('bad-nemesis', 'nemesis disk: files= cannot be combined with target= or delay=', {
+  if ('target' in options || 'group' in options || 'delay' in options) {
+    throw new UsageError('bad-nemesis', 'nemesis disk: files= cannot be combined with target=, group= or delay=', {
       remedy: 'Remove that option. A run always damages the same minority of the nodes; choose them with nodes=.',
     });
   }

@@ -76,6 +76,7 @@ export const membership = defineKind({
     shape: `one of ${allShapes.join(', ')} (default: each shape that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
   },
   participle: 'removed or demoted',
+  whyNotSharded: () => 'its actions change the members of the whole cluster',
   traits: () => ({ changesMembers: true }),
   validate,
   target: (cluster) => {
@@ -247,7 +248,7 @@ function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): 
 
   /** Returns the nodes that report no change, if they are a majority and include the leader. */
   const findWitnesses = async (): Promise<readonly string[] | null> => {
-    const statuses = await cluster.view.recentStatuses(all.voters);
+    const statuses = await cluster.groups.whole.recentStatuses(all.voters);
     const isWitness = (node: string): boolean =>
       node !== via || nowMs(cluster.clock) > (appliedByMs ?? Number.POSITIVE_INFINITY);
     const witnesses = statuses

@@ -97,6 +97,7 @@ const minAffected = 10;
 export const network = defineKind({
   name: 'network',
   impact: 'degradation',
+  scope: 'links',
   summary:
     'delays, drops, duplicates or reorders messages on the links of some nodes, limits their bandwidth, or resets connections',
   options: {

@@ -101,10 +101,10 @@ async function describeResponse(cluster: Cluster, node: string, { connection }: 
   if (!isProbed(cluster, node)) {
     return 'running';
   }
-  if (!cluster.view.hasStatus) {
+  if (!cluster.groups.whole.hasStatus) {
     return describeConnection(connection);
   }
-  const status = await cluster.view.status(node, 'normal');
+  const status = await cluster.groups.whole.status(node, 'normal');
   if (status === null) {
     return 'not responding yet';
   }

@@ -7,6 +7,7 @@ import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
+import { groupOption } from '../aim.ts';
 import {
   type ChooseTarget,
   counted,
@@ -17,7 +18,15 @@ import {
   type TargetOf,
 } from '../nemesis.ts';
 import { allowedChoices, caseOption, randomChoiceOption } from '../options.ts';
-import { leavesQuorum, moveFirst, nodeList, parseNodesOption, TargetSelector } from '../targets.ts';
+import {
+  inFocus,
+  leavesQuorum,
+  minorityOf,
+  moveFirst,
+  nodeList,
+  parseNodesOption,
+  TargetSelector,
+} from '../targets.ts';
 import {
   atPort,
   onPort,
@@ -57,9 +66,11 @@ export const partition = defineKind({
   options: {
     shape: `one of ${shapes.join(', ')} (default: each of these, in random order)`,
     nodes: 'the nodes to isolate, such as n2 or n2+n3; with shape=one-way they still receive messages',
+    ...groupOption,
     ...scopeOptions,
     ...caseOption,
   },
+  scope: 'links',
   participle: 'cut off',
   traits: () => ({ stopsBy: 'cut' }),
   validate: validateSides,
@@ -78,7 +89,10 @@ export const partition = defineKind({
       }
 
       const shape = selector.choices.next();
-      const shuffled = selector.leastHitFirst(context.random.shuffle(cluster.nodes));
+      // A group that is too small for a bridge or a ring gets one among all machines.
+      const members = inFocus(cluster, cluster.nodes);
+      const machines = members.length < minNodes(shape) && minNodes(shape) > 2 ? cluster.nodes : members;
+      const shuffled = selector.leastHitFirst(context.random.shuffle(machines));
       const ordered = first === undefined ? shuffled : moveFirst(first, shuffled);
       const chosen = await chooseGroups(shape, cluster, ordered, context.random, selector);
       selector.recordHits(connectivity(cluster.nodes, cutLinks(shape, chosen.groups)).isolated);
@@ -163,12 +177,12 @@ async function chooseGroups(
   random: Random,
   selector: TargetSelector<PartitionShape>,
 ): Promise<ChosenGroups> {
-  const half = Math.floor(cluster.nodes.length / 2);
+  const half = Math.max(1, Math.floor(shuffled.length / 2));
   const first = shuffled[0]!;
 
   switch (shape) {
     case 'halves':
-      return { groups: split(cluster.nodes, shuffled.slice(0, half)) };
+      return { groups: split(cluster.nodes, minorityOf(shuffled, half, cluster)) };
     case 'isolate-one':
       return { groups: split(cluster.nodes, [first]) };
     case 'isolate-leader': {
@@ -176,7 +190,7 @@ async function chooseGroups(
       return { groups: split(cluster.nodes, [node]), ...note };
     }
     case 'one-way': {
-      const groups = split(cluster.nodes, shuffled.slice(0, random.integer(1, half)));
+      const groups = split(cluster.nodes, minorityOf(shuffled, random.integer(1, half), cluster));
       return { groups: random.integer(0, 1) === 0 ? groups : groups.toReversed() };
     }
     case 'bridge': {

@@ -124,10 +124,10 @@ async function observeAll(
     nodes.map(async (node): Promise<[string, PauseObservation]> => {
       // `isProbed` is false in a simulation, which knows each process's state without a request,
       // and for a dependency, which has no status to request.
-      const hasStatus = sendsRequest && cluster.view.hasStatus && isProbed(cluster, node);
+      const hasStatus = sendsRequest && cluster.groups.whole.hasStatus && isProbed(cluster, node);
       const [{ state, detail }, status] = await Promise.all([
         cluster.observe(node),
-        hasStatus ? cluster.view.status(node, 'brief') : null,
+        hasStatus ? cluster.groups.whole.status(node, 'brief') : null,
       ]);
       return [node, { state, detail, responds: hasStatus ? status !== null : null }];
     }),

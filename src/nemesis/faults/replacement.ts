@@ -223,7 +223,7 @@ class Replacement implements MissingCopy {
 
     const others = servingNodes(cluster).filter((node) => node !== this.node);
     const nextInTurn = others[this.#requestCount++ % others.length]!;
-    const viaNode = cluster.view.hasStatus ? await cluster.view.leader('normal') : nextInTurn;
+    const viaNode = cluster.groups.whole.hasStatus ? await cluster.groups.whole.leader('normal') : nextInTurn;
     if (viaNode === null) {
       return this.#fail(`no leader for ${action}`);
     }
@@ -251,12 +251,12 @@ class Replacement implements MissingCopy {
     if (!(await isServing(cluster, node))) {
       return false;
     }
-    if (!cluster.view.hasStatus) {
+    if (!cluster.groups.whole.hasStatus) {
       return true;
     }
 
-    const leader = await cluster.view.leaderStatus('normal');
-    const own = await cluster.view.status(node, 'normal');
+    const leader = await cluster.groups.whole.leaderStatus('normal');
+    const own = await cluster.groups.whole.status(node, 'normal');
     if (leader === null || own === null) {
       return false;
     }

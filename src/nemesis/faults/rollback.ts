@@ -27,7 +27,7 @@ export function validateRollback({ options }: NemesisSpec, { nemeses }: RunOutli
 }
 
 export async function followersOf(cluster: Cluster): Promise<readonly string[]> {
-  const leader = await cluster.view.leader('normal');
+  const leader = await cluster.groups.whole.leader('normal');
   return servingNodes(cluster).filter((node) => node !== leader);
 }
 
@@ -42,13 +42,13 @@ export function createRollback(node: string, cluster: Cluster): Fault {
     ...hitting(cluster, [node]),
 
     inject: async () => {
-      const status = await cluster.view.status(node, 'normal');
+      const status = await cluster.groups.whole.status(node, 'normal');
       copy = { status, startCount: cluster.startCount(node), restore: copyDisk(node) };
       return { evidence: [`${node}: disk copied`], effective: false, observed: {} };
     },
 
     heal: async () => {
-      const status = await cluster.view.status(node, 'normal');
+      const status = await cluster.groups.whole.status(node, 'normal');
       const isSameFollower = status?.isLeader === false && status.term > 0 && status.term === copy?.status?.term;
       if (!isSameFollower || copy?.startCount !== cluster.startCount(node)) {
         return {

@@ -19,7 +19,7 @@ const readyTimeoutMs = 15_000;
  */
 export async function orderLeaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
   const shuffled = random.shuffle(servingNodes(cluster));
-  const leader = await cluster.view.leader('normal');
+  const leader = await cluster.groups.whole.leader('normal');
   return [...shuffled.filter((node) => node !== leader), ...shuffled.filter((node) => node === leader)];
 }
 
@@ -34,8 +34,9 @@ export function rollingRestart(
   restart: (node: string) => Promise<string>,
 ): Omit<Fault, 'description' | 'effects'> {
   return {
-    // The fault preserves a majority, because only one node is down at a time.
-    leavesQuorum: true,
+    // The fault preserves a majority, because only one node is down at a time. But a shard may
+    // have no member to spare.
+    leavesQuorum: !cluster.groups.isSharded || nodes.every((node) => cluster.groups.keepQuorumsWithout([node])),
     // No node is down for the whole duration of the fault.
     hit: [],
     inject: async () => {
@@ -45,7 +46,7 @@ export function rollingRestart(
       for (const node of nodes) {
         const before = await cluster.observe(node);
         const note = await restart(node);
-        const isReady = await cluster.view.poll(pollIntervalMs, timeoutMs, async () =>
+        const isReady = await cluster.groups.whole.poll(pollIntervalMs, timeoutMs, async () =>
           (await isServing(cluster, node)) ? true : null,
         );
 

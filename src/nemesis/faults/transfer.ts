@@ -1,8 +1,10 @@
 import * as v from 'valibot';
-import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
 import { plannedNodes, runAdmin, wasDeclined } from '../../cluster/membership.ts';
-import type { ReportedStatus } from '../../cluster/reports.ts';
+import { type ReportedStatus, wholeCluster } from '../../cluster/reports.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import { actionLogOf } from '../actions/action-log.ts';
+import { groupOption } from '../aim.ts';
 import { defineKind, type Fault, type NemesisContext } from '../nemesis.ts';
 import { parseNumberOption } from '../options.ts';
 import { nodeList, nodeOf } from '../targets.ts';
@@ -22,7 +24,8 @@ export const transfer = defineKind({
   needsLeader: true,
   impact: 'planned-change',
   summary: 'transfers the leadership to another random voter, several times in a row',
-  options: { hops: 'number of consecutive transfers, from 1 to 20 (default: 3)' },
+  options: { hops: 'number of consecutive transfers, from 1 to 20 (default: 3)', ...groupOption },
+  scope: 'serving-nodes',
   needsMultipleNodes: true,
   target: (cluster) => v.object({ nodes: nodeList(cluster), via: v.optional(nodeOf(cluster)) }),
   create: (options, context) => {
@@ -31,7 +34,8 @@ export const transfer = defineKind({
   },
   missingField: ({ actions }) => (actions?.transferLeadership ? null : 'actions.transferLeadership'),
   createFault: ({ nodes, via }, cluster) => {
-    const fault = createFault(nodes, cluster);
+    const { view } = cluster;
+    const fault = createFault(nodes, cluster, view);
     if (via === undefined) {
       return fault;
     }
@@ -40,7 +44,7 @@ export const transfer = defineKind({
     return {
       ...fault,
       title: `ask ${via} to ${fault.title}`,
-      inject: () => sendSingleRequest(cluster, () => requestTransfer(cluster, via, nodes[0]!)),
+      inject: () => sendSingleRequest(cluster, () => requestTransfer(cluster, view, via, nodes[0]!)),
     };
   },
   randomOptions: (random) => ({ hops: String(random.pick([1, 3, 10])) }),
@@ -53,15 +57,16 @@ export const transfer = defineKind({
  */
 async function chooseTransferees(
   hops: number,
-  cluster: Cluster,
+  { view }: Cluster,
   { random, knownLeader }: NemesisContext,
 ): Promise<readonly string[]> {
-  const leader = knownLeader ? null : await cluster.view.leaderStatus('normal');
+  const { members } = view;
+  const leader = knownLeader ? null : await view.leaderStatus('normal');
   const voters = leader?.members?.filter(({ role }) => role === 'voter').map(({ id }) => id) ?? [];
-  const candidates = voters.length > 1 ? voters : servingNodes(cluster);
+  const candidates = voters.length > 1 ? voters : members;
 
   const transferees: string[] = [];
-  let last = knownLeader?.() ?? leader?.node;
+  let last = knownLeader?.(view) ?? leader?.node;
   while (transferees.length < hops) {
     last = random.pick(candidates.filter((node) => node !== last));
     transferees.push(last);
@@ -69,17 +74,18 @@ async function chooseTransferees(
   return transferees;
 }
 
-function createFault(transferees: readonly string[], cluster: Cluster): Fault {
+function createFault(transferees: readonly string[], cluster: Cluster, view: ClusterView): Fault {
+  const ofGroup = view.group === wholeCluster ? '' : ` of ${view.group}`;
   return {
     description: `to ${transferees.join(', then ')}`,
-    title: `transfer the leadership to ${transferees.join(', then ')}`,
+    title: `transfer the leadership${ofGroup} to ${transferees.join(', then ')}`,
     effects: [{ kind: 'reconfigured', nodes: transferees }],
     leavesQuorum: true,
     hit: [],
     inject: async () => {
       const results: TransferResult[] = [];
       for (const transferee of transferees) {
-        results.push(await transferTo(cluster, transferee));
+        results.push(await transferTo(cluster, transferee, view));
       }
       return {
         evidence: results.map(({ sentence }) => sentence),
@@ -89,7 +95,7 @@ function createFault(transferees: readonly string[], cluster: Cluster): Fault {
     },
     // `heal` only records the current leader. It does not transfer leadership back.
     heal: async () => {
-      const leader = await cluster.view.leaderStatus('normal');
+      const leader = await view.leaderStatus('normal');
       const sentence =
         leader === null ? 'afterwards, no leader' : `afterwards, ${describeLeader(leader.node, leader.term)}`;
       return { evidence: [sentence], effective: false, observed: { leader: leader?.node ?? null } };
@@ -110,18 +116,18 @@ interface TransferResult {
   readonly isDeclined?: boolean;
 }
 
-export async function transferTo(cluster: Cluster, transferee: string): Promise<TransferResult> {
+export async function transferTo(cluster: Cluster, transferee: string, view: ClusterView): Promise<TransferResult> {
   const timeoutMs = transferTimeoutMs * cluster.timeScale;
-  const leader = await cluster.view.poll(pollIntervalMs, timeoutMs, () => cluster.view.leaderStatus('normal'));
+  const leader = await view.poll(pollIntervalMs, timeoutMs, () => view.leaderStatus('normal'));
   if (leader === null) {
     return { sentence: `transfer to ${transferee} skipped: no leader`, witness: null, error: 'no leader' };
   }
 
   const before = describeLeader(leader.node, leader.term);
-  const result = await requestTransfer(cluster, leader.node, transferee);
+  const result = await requestTransfer(cluster, view, leader.node, transferee);
 
   // After a failed request, look for a confirmation without waiting for one.
-  const witness = await waitForConfirmation(cluster, transferee, leader, result.ok ? timeoutMs : 0);
+  const witness = await waitForConfirmation(view, transferee, leader, result.ok ? timeoutMs : 0);
   const error = result.ok ? null : result.error.message;
   const failure = error === null ? '' : `, transfer request failed (${error})`;
   if (witness === null) {
@@ -132,7 +138,9 @@ export async function transferTo(cluster: Cluster, transferee: string): Promise<
       isDeclined: wasDeclined(result),
     };
   }
-  actionLogOf(cluster).hasTransferred ||= result.ok && transferee !== leader.node;
+  if (result.ok && transferee !== leader.node) {
+    actionLogOf(cluster).transferredGroup = view.group;
+  }
   return {
     sentence: `${before}${failure}; then ${witness.node} reports that ${describeLeader(transferee, witness.term)}`,
     witness: witness.node,
@@ -140,12 +148,12 @@ export async function transferTo(cluster: Cluster, transferee: string): Promise<
   };
 }
 
-function requestTransfer(cluster: Cluster, leader: string, transferee: string) {
+function requestTransfer(cluster: Cluster, { group }: ClusterView, leader: string, transferee: string) {
   const [to] = plannedNodes(cluster, [transferee]);
   return runAdmin(
     cluster,
     leader,
-    ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
+    ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan, group),
   );
 }
 
@@ -154,11 +162,11 @@ function describeLeader(node: string, term: number): string {
 }
 
 /** Waits for another node to confirm the leadership transfer. Resolves to null on timeout. */
-async function waitForConfirmation(cluster: Cluster, transferee: string, before: ReportedStatus, timeoutMs: number) {
-  const others = servingNodes(cluster).filter((node) => node !== transferee);
+async function waitForConfirmation(view: ClusterView, transferee: string, before: ReportedStatus, timeoutMs: number) {
+  const others = view.members.filter((node) => node !== transferee);
   const isLaterTerm = ({ term }: ReportedStatus): boolean => term > before.term || term === noTerm;
-  return cluster.view.poll(pollIntervalMs, timeoutMs, async () => {
-    const responses = await cluster.view.recentStatuses(others);
+  return view.poll(pollIntervalMs, timeoutMs, async () => {
+    const responses = await view.recentStatuses(others);
     const witness = responses.find((status) => status.leader === transferee && isLaterTerm(status));
     if (witness !== undefined) {
       return witness;
@@ -169,7 +177,7 @@ async function waitForConfirmation(cluster: Cluster, transferee: string, before:
     const oldLeader = responses.find(
       ({ node, isLeader, leader }) => node === before.node && !isLeader && leader === undefined,
     );
-    if (oldLeader !== undefined && (await cluster.view.status(transferee, 'normal'))?.isLeader) {
+    if (oldLeader !== undefined && (await view.status(transferee, 'normal'))?.isLeader) {
       return oldLeader;
     }
     return null;

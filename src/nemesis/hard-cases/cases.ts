@@ -10,12 +10,13 @@ import { logCases } from './log-cases.ts';
 export const hardCases: readonly HardCase[] = [...electionCases, ...logCases];
 
 /**
- * A nemesis without options plays all its cases, and one with `case=` those that it names. A case
- * would ignore any other option, such as `target=one`. Throws a UsageError for an unknown name.
+ * A nemesis without options but `group=` plays all its cases, and one with `case=` those that it
+ * names. A case would ignore any other option, such as `target=one`. Throws a UsageError for an
+ * unknown name.
  */
 export function casesOf({ name, options }: NemesisSpec): readonly HardCase[] {
   const own = hardCases.filter(({ nemeses }) => nemeses.some((nemesis) => nemesis === name));
-  const { case: named, ...others } = options;
+  const { case: named, group: _, ...others } = options;
   const [other] = Object.keys(others);
   if (named === undefined || own.length === 0) {
     return other === undefined ? own : [];
@@ -35,11 +36,13 @@ export function lendsFaults(specs: readonly NemesisSpec[], kind: CaseNemesis): b
   return specs.some((spec) => spec.name === kind && casesOf(spec).length > 0);
 }
 
-/** Returns each case with each nemesis that plays it. */
-export function plannedCases(specs: readonly NemesisSpec[]): { hardCase: HardCase; nemesis: CaseNemesis }[] {
-  return specs.flatMap((spec) =>
+/** Returns each case with each nemesis that plays it, and that one's index in `specs`. */
+export function plannedCases(
+  specs: readonly NemesisSpec[],
+): { hardCase: HardCase; nemesis: CaseNemesis; index: number }[] {
+  return specs.flatMap((spec, index) =>
     casesOf(spec)
       .filter(({ needs }) => needs === undefined || lendsFaults(specs, needs))
-      .map((hardCase) => ({ hardCase, nemesis: spec.name as CaseNemesis })),
+      .map((hardCase) => ({ hardCase, nemesis: spec.name as CaseNemesis, index })),
   );
 }

@@ -10,6 +10,7 @@
 //   on timeout. `watch.sleep(n)` waits for n election timeouts.
 
 import type { Random } from '../../base/random.ts';
+import type { Group } from '../../cluster/groups.ts';
 import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { Watch } from '../player/watch.ts';
 import type { LoadControl } from '../ports.ts';
@@ -104,6 +105,11 @@ export function noSuccessor({ hasStatus }: Watch): CaseResult {
 
 export function tookNoSnapshot(node: string): CaseResult {
   return { kind: 'unreachable', outcome: `${node} took no snapshot; lower the system's snapshot threshold` };
+}
+
+/** Whether hard cases can be played in a group. They steer the clients of its members. */
+export function suitsHardCases({ members, hasLeader, isCoordinator }: Group): boolean {
+  return hasLeader && !isCoordinator && members.length > 2;
 }
 
 export const guessedLeader: CaseResult = { kind: 'tried', outcome: 'without `status`, the leader was only guessed' };

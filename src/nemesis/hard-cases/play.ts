@@ -5,15 +5,28 @@ import { seededRandom } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/reports.ts';
 import type { HardCaseStep } from '../../history/episode.ts';
 import type { HardCaseValue } from '../../history/event-values.ts';
+import { nemesesFor } from '../aim.ts';
 import { isolationOf } from '../faults/partition-shapes.ts';
 import type { FaultTarget } from '../nemesis.ts';
 import type { ActiveFault, Injection } from '../player/faults.ts';
 import type { Stage } from '../player/stage.ts';
 import { hardCases, lendsFaults } from './cases.ts';
-import { type CaseContext, type CaseFault, type CaseNemesis, missed } from './hard-case.ts';
+import {
+  type CaseContext,
+  type CaseFault,
+  type CaseNemesis,
+  type CaseResult,
+  missed,
+  suitsHardCases,
+} from './hard-case.ts';
 
 /** Injects a fault through the player. `leader` is recorded with it. */
 type Inject = (fault: { nemesis: string; target: FaultTarget }, leader: Injection['leader']) => ActiveFault;
+
+const unattributedWrites: CaseResult = {
+  kind: 'tried',
+  outcome: "nothing shows which writes were the group's; report `holds` in `status`, and use a workload with keys",
+};
 
 export async function playHardCase(stage: Stage, step: HardCaseStep, inject: Inject): Promise<HardCaseValue> {
   const { deps, countdown, watch, faults } = stage;
@@ -22,7 +35,13 @@ export async function playHardCase(stage: Stage, step: HardCaseStep, inject: Inj
     'a step names a known hard case',
   );
   const initial = await watch.findLeader(step.guess);
-  const played = initial === null ? missed('no node led') : await play(contextOf(stage, step, initial, inject));
+  let played = missed(initial === null ? 'no node led' : 'the group has shrunk');
+  if (initial !== null && suitsHardCases(watch.group)) {
+    played = await play(contextOf(stage, step, initial, inject));
+  }
+  if (played.kind === 'reached' && !watch.knowsOwnWrites) {
+    played = unattributedWrites;
+  }
   deps.load.restrict(null);
 
   const { kind, outcome, isRaced } = countdown.isOver ? missed('the run ended first') : played;
@@ -74,7 +93,7 @@ function contextOf(
     initial,
     followers: [present(first, 'a follower'), ...others],
     minorityCount: Math.floor((watch.nodes.length - 1) / 2),
-    mayKill: nemeses.some(({ spec }) => lendsFaults([spec], 'kill')),
+    mayKill: nemesesFor(watch.group, nemeses, cluster).some(({ spec }) => lendsFaults([spec], 'kill')),
     mayKillAll,
     random,
     watch,

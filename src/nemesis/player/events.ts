@@ -8,6 +8,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
 import type { ReportedStatus } from '../../cluster/reports.ts';
 import { triggerDetectors } from '../../cluster/triggers.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import type { EventTopic, TriggerKind } from '../../history/episode.ts';
 import type { Countdown } from './countdown.ts';
 
@@ -42,10 +43,11 @@ interface AwaitedEvent {
 /** Resolves to the nth event of these nodes from now, or to null after `timeoutMs`. */
 export async function awaitEvent(
   cluster: Cluster,
+  view: ClusterView,
   countdown: Countdown,
   { nodes, topic, nth, timeoutMs, electionMs }: AwaitedEvent,
 ): Promise<SeenEvent | null> {
-  const { inspector, view } = cluster;
+  const { inspector } = cluster;
   if (!seesProtocol(cluster) && !view.hasStatus) {
     return null;
   }
@@ -65,7 +67,7 @@ export async function awaitEvent(
     }
     return seesProtocol(cluster)
       ? followTrace(cluster, node, listener)
-      : void pollStatus(cluster, node, timeout, electionMs / pollsPerElection, listener);
+      : void pollStatus(view, node, timeout, electionMs / pollsPerElection, listener);
   });
   await timeout.sleep(timeoutMs);
   timeout.stop();
@@ -143,7 +145,7 @@ function describeTraceLine({ event, kind, role, installed }: Readonly<Record<str
 const electionMessages: readonly unknown[] = ['request-vote', 'vote', 'prevote', 'timeout-now'];
 
 async function pollStatus(
-  { view }: Cluster,
+  view: ClusterView,
   node: string,
   countdown: Countdown,
   intervalMs: number,

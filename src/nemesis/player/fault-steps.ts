@@ -17,6 +17,8 @@ export interface StepContext {
   readonly electionMs: number;
   /** The step's target. There is at least one node. */
   readonly nodes: readonly string[];
+  /** The members of the episode's group. */
+  readonly members: readonly string[];
   /** The last known leader, if it is running. It may have been cut off since. */
   readonly leader: string | null;
   readonly voters: readonly string[];
@@ -51,7 +53,7 @@ export const faultStepTable: Readonly<Record<FaultStepKind, StepDefinition>> = {
   'cut-inbound': partialCut('one-way', ({ cluster, nodes }) => split(cluster.nodes, nodes).toReversed()),
   'cut-outbound': partialCut('one-way', ({ cluster, nodes }) => split(cluster.nodes, nodes)),
   'cut-from-leader': partialCut('bridge', (context) => {
-    const ends = [context.nodes[0]!, counterpartOf(context)];
+    const ends = [context.nodes[0]!, ...counterpartOf(context)];
     return [ends.slice(0, 1), context.cluster.nodes.filter((node) => !ends.includes(node)), ends.slice(1)];
   }),
 
@@ -85,7 +87,8 @@ export const faultStepTable: Readonly<Record<FaultStepKind, StepDefinition>> = {
     effect: 'request',
     targets: (context) => {
       const { leader, nodes } = context;
-      return leader === null ? [] : [{ via: leader, nodes: [nodes[0] === leader ? counterpartOf(context) : nodes[0]] }];
+      const transferees = nodes[0] === leader ? counterpartOf(context) : nodes.slice(0, 1);
+      return leader === null || transferees.length === 0 ? [] : [{ via: leader, nodes: transferees }];
     },
   },
   action: {
@@ -109,11 +112,14 @@ export const stepsByKind: Readonly<Record<SystemKind, readonly FaultStepKind[]>>
 /**
  * Returns the steps that a nemesis allows. Each of its options must be one that the step honours:
  * `kill:signal=term` allows only `terminate`, and `kill:target=one` allows nothing.
+ * `group=` only says in which episodes they may be.
  */
 export function stepsOf({ name, options }: NemesisSpec, system: SystemDefinition): readonly FaultStepKind[] {
   return stepsByKind[kindOf(system)].filter((kind) => {
     const step = faultStepTable[kind];
-    const honoursOptions = Object.entries(options).every(([option, value]) => step.options?.[option] === value);
+    const honoursOptions = Object.entries(options).every(
+      ([option, value]) => option === 'group' || step.options?.[option] === value,
+    );
     return step.nemesis === name && honoursOptions && (step.action === undefined || system.actions?.[step.action]);
   });
 }
@@ -151,10 +157,11 @@ function partialCut(shape: string, groups: (context: StepContext) => readonly (r
   return { nemesis: 'partition', options: { shape }, effect: 'cut', targets };
 }
 
-/** Returns the leader, or another node if the step's target leads. */
-function counterpartOf({ cluster, step, nodes: [node], leader }: StepContext): string {
-  const others = servingNodes(cluster).filter((other) => other !== node);
-  return others.find((other) => other === leader) ?? choose(others, step.choice)!;
+/** Returns the leader, or another member if the step's target leads. Empty if there is none. */
+function counterpartOf({ members, step, nodes: [node], leader }: StepContext): readonly string[] {
+  const others = members.filter((other) => other !== node);
+  const counterpart = others.find((other) => other === leader) ?? choose(others, step.choice);
+  return counterpart === undefined ? [] : [counterpart];
 }
 
 /**

@@ -6,6 +6,7 @@
 
 import { servingNodes } from '../../cluster/cluster.ts';
 import { callTimeoutMs } from '../../cluster/membership.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import type { FaultDeclaration } from '../../history/fault-events.ts';
 import type { ChosenFault } from '../nemesis.ts';
 import type { PlayerDeps } from '../ports.ts';
@@ -15,7 +16,9 @@ import type { StepEffect } from './fault-steps.ts';
 export interface Injection extends ChosenFault {
   /** The kind of fault, such as `kill`. */
   readonly nemesis: string;
-  /** The leader when the fault starts. Null if there is none, and undefined if it is unknown. */
+  /** The group that it is aimed at. */
+  readonly group: string;
+  /** That group's leader at the start. Null if there is none, and undefined if it is unknown. */
   readonly leader: string | null | undefined;
   readonly effect: StepEffect;
   /** The target of its step. */
@@ -134,14 +137,15 @@ export class ActiveFaults {
     return task;
   }
 
-  async #inject(name: string, { nemesis, target, fault, leader, effect }: Injection): Promise<void> {
+  async #inject(name: string, { nemesis, target, fault, leader, group: aimedAt, effect }: Injection): Promise<void> {
     const { cluster } = this.#deps;
     const { leavesQuorum, hit, hub, title, verb, effects, action } = fault;
     const { note } = target;
     const description = typeof note === 'string' ? `${fault.description} (${note})` : fault.description;
     const nodeCount = servingNodes(cluster).length;
     const reach = { effects, leavesQuorum, hit, hub };
-    const declaration = { description, title, verb, ...reach, action, leader, nodeCount, target };
+    const named = aimedAt === wholeCluster ? {} : { group: aimedAt };
+    const declaration = { description, title, verb, ...reach, action, leader, ...named, nodeCount, target };
 
     this.#injectingCount++;
     this.#record('invoke', `start-${nemesis}`, name, declaration satisfies FaultDeclaration);

@@ -47,7 +47,7 @@ export class EpisodeLoad {
   }
 
   #allow(allowed: Allowed): void {
-    const limits = { all: null, reads: { nodes: this.#watch.nodes, onlyReads: true }, none: { nodes: [] } } as const;
+    const limits = { all: null, reads: { nodes: this.#watch.servers, onlyReads: true }, none: { nodes: [] } } as const;
     this.#allowed = allowed;
     this.#deps.load.restrict(limits[allowed]);
   }
@@ -133,7 +133,7 @@ export class EpisodeLoad {
     const { cluster, load } = this.#deps;
     const watch = this.#watch;
     const goal = 1 + Math.floor(size * size * maxWritesPerStep);
-    const countRequests = () => watch.nodes.reduce((sum, node) => sum + load.requestCount(node), 0);
+    const countRequests = () => watch.servers.reduce((sum, node) => sum + load.requestCount(node), 0);
     // If the cut took time, its leader would step down before the next step could reach it.
     const isUrgent = !capabilitiesOf(cluster).injectsInstantly && !this.#roles.isLeaderPresent;
     const maxRequests = countRequests() + (isUrgent ? 2 + goal : maxRequestsPerStep);
@@ -158,6 +158,10 @@ export class EpisodeLoad {
   async #matchLog({ size }: RoleStep): Promise<boolean> {
     const { load } = this.#deps;
     const watch = this.#watch;
+    // The members of a coordinator have no clients that could be told to write.
+    if (watch.group.isCoordinator) {
+      return false;
+    }
     const [leader, focus] = await Promise.all([this.#roles.findLeader(), watch.status(this.#roles.focus)]);
     if (leader?.lastIndex === undefined || focus?.lastIndex === undefined || focus.lastIndex <= leader.lastIndex) {
       return false;

@@ -17,12 +17,12 @@ import {
 } from '../../history/episode.ts';
 import type { HardCaseValue } from '../../history/event-values.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
+import { Turns } from '../aim.ts';
 import { playHardCase } from '../hard-cases/play.ts';
-import type { Nemesis } from '../nemesis.ts';
 import type { PlayerDeps } from '../ports.ts';
 import type { Countdown } from './countdown.ts';
 import { isAbsence } from './fault-steps.ts';
-import { NemesisSteps } from './nemesis-steps.ts';
+import { NemesisSteps, type Tallies } from './nemesis-steps.ts';
 import { takeRoleStep, titleOf } from './role-steps.ts';
 import { endUndoneChanges, healAndSettle } from './settle.ts';
 import { createStage, type Stage } from './stage.ts';
@@ -33,7 +33,7 @@ export class Player {
   readonly played: PlayedEpisode[] = [];
   readonly #deps: PlayerDeps;
   readonly #countdown: Countdown;
-  readonly #faultCounts = new Map<Nemesis, number>();
+  readonly #tallies: Tallies = { faultCounts: new Map(), turns: new Turns() };
   #routine: readonly string[] | undefined;
 
   constructor(deps: PlayerDeps, countdown: Countdown) {
@@ -62,7 +62,9 @@ export class Player {
       }
 
       beginEvent(record, 'episode', { number, episode });
-      const played = { number, ...(await new EpisodePlayer(stage, this.#routine ?? [], this.#faultCounts).play()) };
+      this.#deps.cluster.groups.focus(stage.view.group);
+      const result = await new EpisodePlayer(stage, this.#routine ?? [], this.#tallies).play();
+      const played = { number, ...(episode.group !== undefined && { group: episode.group }), ...result };
       endEvent(record, 'episode', played);
       this.played.push(played);
 
@@ -86,10 +88,10 @@ class EpisodePlayer {
   readonly #background: Promise<void>[] = [];
   #hardCase: HardCaseValue | undefined;
 
-  constructor(stage: Stage, routine: readonly string[], faultCounts: Map<Nemesis, number>) {
+  constructor(stage: Stage, routine: readonly string[], tallies: Tallies) {
     this.#stage = stage;
     this.#waits = new StepWaits(stage, routine);
-    this.#nemesisSteps = new NemesisSteps(stage, faultCounts, (step, fault) => this.#note(step, titleOf(fault)));
+    this.#nemesisSteps = new NemesisSteps(stage, tallies, (step, fault) => this.#note(step, titleOf(fault)));
     this.#beginNs = stage.watch.nowNs();
     this.#indexes = new Map(stage.episode.steps.map((step, index) => [step, index]));
   }
@@ -117,7 +119,7 @@ class EpisodePlayer {
     return {
       focus: roles.focus || undefined,
       taken: this.#taken,
-      failoversMs: this.#stage.deps.cluster.view.hasSeveralLeaders ? [] : watch.failoversMs,
+      failoversMs: stage.view.hasSeveralLeaders ? [] : watch.failoversMs,
       hardCase: this.#hardCase,
       isCutShort: (countdown.isOver && !stage.isStuck) || undefined,
     };

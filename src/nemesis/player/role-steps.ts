@@ -3,6 +3,7 @@
 import { formatList } from '../../base/format.ts';
 import { faultTitle } from '../../checker/health/faults.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import type { FaultStepKind, RoleStep } from '../../history/episode.ts';
 import { getNemesisKind } from '../spec.ts';
 import { faultStepTable, isAbsence, isFaultStep } from './fault-steps.ts';
@@ -64,11 +65,12 @@ async function injectOnRole(stage: Stage, kind: FaultStepKind, step: RoleStep): 
 }
 
 /** Such as `kill the leader n2`. */
-export function titleOf({ fault, nemesis, leader, effect }: Injection): string {
-  return faultTitle({ ...fault, nemesis, leader: effect === 'members' ? null : leader });
+export function titleOf({ fault, nemesis, leader, group, effect }: Injection): string {
+  const named = group === wholeCluster ? undefined : group;
+  return faultTitle({ ...fault, nemesis, group: named, leader: effect === 'members' ? null : leader });
 }
 
-function injectionsOf({ episode, deps, faults, roles }: Stage, kind: FaultStepKind, step: RoleStep): Injection[] {
+function injectionsOf({ episode, view, deps, faults, roles }: Stage, kind: FaultStepKind, step: RoleStep): Injection[] {
   const { cluster, mayKillAll } = deps;
   const { leader, voters } = roles;
   const { nemesis, effect, targets } = faultStepTable[kind];
@@ -84,20 +86,27 @@ function injectionsOf({ episode, deps, faults, roles }: Stage, kind: FaultStepKi
   // might lose data.
   const isUnsafe = effect === 'members' && episode.steps.some((other) => other.kind === 'replace');
   const isCrash = kind === 'kill' || kind === 'terminate' || kind === 'cut-power';
-  const killsAll = isCrash && roles.nodes.every((node) => [...stopped, ...nodes].includes(node));
+  const isDown = (node: string) => stopped.includes(node) || nodes.includes(node);
+  const killsAll = isCrash && cluster.groups.all.some(({ members }) => members.every(isDown));
   if (nodes.length === 0 || isUnsafe || (killsAll && !mayKillAll)) {
     return [];
   }
 
   const running = leader !== null && !stopped.includes(leader) ? leader : null;
-  return targets({ cluster, step, electionMs: episode.electionMs, nodes, voters, leader: running }).map((target) => ({
-    nemesis,
-    target,
-    fault: getNemesisKind(nemesis).createFault(target, cluster),
-    leader: cluster.view.hasStatus ? (cluster.inspector?.leader?.() ?? running) : undefined,
-    effect,
-    nodes,
-  }));
+  const { members, group } = view;
+  cluster.groups.focus(group);
+  return targets({ cluster, step, electionMs: episode.electionMs, nodes, members, voters, leader: running }).map(
+    (target) => ({
+      nemesis,
+      target,
+      fault: getNemesisKind(nemesis).createFault(target, cluster),
+      group,
+      leader:
+        view.hasStatus && cluster.groups.get(group).hasLeader ? (cluster.inspector?.leader?.() ?? running) : undefined,
+      effect,
+      nodes,
+    }),
+  );
 }
 
 function noteFault(stage: Stage, kind: FaultStepKind, { effect, fault, nodes, leader }: Injection): void {

@@ -1,32 +1,39 @@
-// Knows who leads and who votes during an episode, and so which nodes a step's target stands for.
+// Knows who leads and votes in an episode's group, and so which nodes a step's target stands for.
 // It answers from the last statuses that it has seen, because a strike cannot wait for a request.
 
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
-import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import type { ReportedStatus } from '../../cluster/reports.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { type ReportedStatus, wholeCluster } from '../../cluster/reports.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import type { Episode, RoleStep } from '../../history/episode.ts';
 import { dependenciesOf, workersOf } from '../../system/dependencies.ts';
+import { dispensable } from '../aim.ts';
 import type { WriteMonitor } from '../ports.ts';
 import { choose } from './fault-steps.ts';
 import type { ActiveFaults } from './faults.ts';
 
 export class Roles {
-  readonly nodes: readonly string[];
   focus = '';
   /** An absent leader keeps this role until a successor is seen. */
   leader: string | null = null;
   /** The voters that were last requested, or reported by a leader. They are ordered as `nodes`. */
   voters: readonly string[];
   readonly #cluster: Cluster;
+  readonly #view: ClusterView;
   readonly #writes: WriteMonitor;
   readonly #faults: ActiveFaults;
 
-  constructor(cluster: Cluster, writes: WriteMonitor, faults: ActiveFaults) {
-    this.nodes = servingNodes(cluster);
-    this.voters = this.nodes;
+  constructor(cluster: Cluster, view: ClusterView, writes: WriteMonitor, faults: ActiveFaults) {
+    this.voters = view.members;
+    this.#view = view;
     this.#cluster = cluster;
     this.#writes = writes;
     this.#faults = faults;
+  }
+
+  /** The group's members, which may change or vanish during the episode. */
+  get nodes(): readonly string[] {
+    return this.#view.members;
   }
 
   /** The nodes that are neither cut off nor stopped. */
@@ -40,10 +47,15 @@ export class Roles {
   }
 
   get hasMajority(): boolean {
+    if (this.#view.group !== wholeCluster) {
+      return this.present.length >= this.#cluster.groups.get(this.#view.group).quorum;
+    }
     return 2 * this.present.filter((node) => this.voters.includes(node)).length > this.voters.length;
   }
 
-  /** Whether a majority is untouched by any fault, so that the checkers demand progress. */
+  /**
+   * Whether each group's quorum is untouched by any fault, so that the checkers demand progress.
+   */
   get owesProgress(): boolean {
     const faults = this.#faults.with('cut', 'stop', 'slow', 'members').map(({ fault }) => fault);
     const hit = new Set(faults.flatMap((fault) => fault.hit));
@@ -53,7 +65,7 @@ export class Roles {
     if (isLeaderSlow && !capabilitiesOf(this.#cluster).hasVirtualTime) {
       return false;
     }
-    return faults.every(({ leavesQuorum }) => leavesQuorum) && 2 * hit.size < this.nodes.length;
+    return faults.every(({ leavesQuorum }) => leavesQuorum) && this.#cluster.groups.keepQuorumsWithout([...hit]);
   }
 
   chooseFocus({ role, choice }: NonNullable<Episode['focus']>): void {
@@ -64,7 +76,7 @@ export class Roles {
       dependency: [...dependenciesOf(this.#cluster.system).keys()],
       instance: this.nodes,
     };
-    this.focus = choose(candidates[role], choice)!;
+    this.focus = choose(candidates[role], choice) ?? this.leader ?? '';
   }
 
   resolve({ target, choice }: RoleStep): readonly string[] {
@@ -73,13 +85,14 @@ export class Roles {
     const first = Math.floor(choice * candidates.length);
     const others = [...candidates.slice(first), ...candidates.slice(0, first)];
     const leaders = nodes.filter((node) => node === leader);
-    const minority = Math.floor((nodes.length - 1) / 2);
+    const minority = (of: readonly string[]) =>
+      dispensable(of, Math.floor((nodes.length - 1) / 2), this.#cluster.groups);
     return {
-      focus: [focus],
+      focus: focus === '' ? [] : [focus],
       leader: leaders,
       other: others.slice(0, 1),
-      followers: others.slice(0, minority),
-      'leader-side': [...leaders.filter((node) => node !== focus), ...others].slice(0, minority),
+      followers: minority(others),
+      'leader-side': minority([...leaders.filter((node) => node !== focus), ...others]),
       one: nodes.filter((node) => node === choose(this.present, choice)),
       absent: nodes.filter((node) => node !== focus && !this.present.includes(node)).slice(0, 1),
       all: this.present,
@@ -103,7 +116,7 @@ export class Roles {
   async refresh(
     nodes = this.present,
   ): Promise<{ statuses: readonly ReportedStatus[]; leader: ReportedStatus | undefined }> {
-    const { view } = this.#cluster;
+    const view = this.#view;
     const statuses = (await Promise.all(nodes.map((node) => view.peek(node)))).filter((each) => each !== null);
     const [leader] = statuses.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
     this.leader = (view.hasStatus ? leader : this.#writes.acknowledged().at(-1))?.node ?? this.leader;

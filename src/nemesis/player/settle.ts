@@ -3,8 +3,10 @@
 
 import { hasMembers } from '../../cluster/membership.ts';
 import type { ReportedStatus } from '../../cluster/reports.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import { earlyEnds } from '../../history/early-end.ts';
 import { recordEvent } from '../../history/events.ts';
+import { Roles } from './roles.ts';
 import type { Stage } from './stage.ts';
 import { logEndOf } from './watch.ts';
 
@@ -106,12 +108,43 @@ async function awaitReconnection(stage: Stage): Promise<void> {
  */
 type CatchUp = 'complete' | 'behind' | 'unproven';
 
-async function awaitCatchUp({ deps, episode, watch, roles }: Stage): Promise<CatchUp> {
-  const showsLeader = watch.hasStatus && !deps.cluster.view.hasSeveralLeaders;
+/** It waits for every group, because the next episode may take a replica from any of them. */
+async function awaitCatchUp(stage: Stage): Promise<CatchUp> {
+  const { episode, deps, watch } = stage;
+  const { groups } = deps.cluster;
+  const all = groups.all.map(({ name }) => followCatchUp(stage, groups.view(name)));
+  let pending = all.filter(({ isVisible }) => isVisible);
+  const haveCaughtUp = async (): Promise<boolean> => {
+    const areDone = await Promise.all(pending.map((each) => each.poll()));
+    pending = pending.filter((_, index) => !areDone[index]);
+    return pending.length === 0;
+  };
+  const isCaughtUp = await watch.until(haveCaughtUp, watch.reactionTimeoutMs, 'slowing');
+
+  // If nothing shows how far the nodes are, they get some time instead.
+  if (all.some((each) => !each.showsCommits())) {
+    if (!episode.settlesSilently) {
+      await watch.forWritesAtEachNode();
+    }
+    await watch.sleep(2);
+  }
+  if (!isCaughtUp) {
+    return 'behind';
+  }
+  return all.every((each) => each.isComplete()) ? 'complete' : 'unproven';
+}
+
+/** Follows one group. `poll` resolves to whether it has caught up, as far as it can show that. */
+function followCatchUp({ episode, deps, faults, ...stage }: Stage, view: ClusterView) {
+  const roles = view === stage.view ? stage.roles : new Roles(deps.cluster, view, deps.writes, faults);
   let first: ReportedStatus | undefined;
   let goal = 0;
-  const haveCaughtUp = async (): Promise<boolean> => {
+  const poll = async (): Promise<boolean> => {
     const { statuses, leader } = await roles.refresh();
+    const { members, hasLeader } = deps.cluster.groups.get(view.group);
+    if (!hasLeader || members.length === 0) {
+      return statuses.length >= members.length;
+    }
     if (leader === undefined || statuses.some((status) => status.isLeader && status !== leader)) {
       return false;
     }
@@ -120,19 +153,12 @@ async function awaitCatchUp({ deps, episode, watch, roles }: Stage): Promise<Cat
     goal = Math.min(logEndOf(first) ?? 0, episode.settlesSilently ? (leader.commitIndex ?? 0) : Infinity);
     return statuses.filter(({ commitIndex = goal }) => commitIndex >= goal).length === roles.nodes.length;
   };
-  const isCaughtUp = showsLeader && (await watch.until(haveCaughtUp, watch.reactionTimeoutMs, 'slowing'));
-
-  // If nothing shows how far the nodes are, they get some time instead.
-  if (first?.commitIndex === undefined) {
-    if (!episode.settlesSilently) {
-      await watch.forWritesAtEachNode();
-    }
-    await watch.sleep(2);
-  }
-  if (!isCaughtUp) {
-    return showsLeader ? 'behind' : 'unproven';
-  }
-  return goal >= (logEndOf(first ?? null) ?? 0) ? 'complete' : 'unproven';
+  return {
+    isVisible: view.hasStatus && !view.hasSeveralLeaders,
+    poll,
+    showsCommits: () => first?.commitIndex !== undefined,
+    isComplete: () => first !== undefined && goal >= (logEndOf(first) ?? 0),
+  };
 }
 
 /** The final phases may cure the cluster, so a valid verdict must say why episodes are missing. */

@@ -1,3 +1,5 @@
+import { wholeCluster } from '../../cluster/reports.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import type { Episode } from '../../history/episode.ts';
 import type { PlayerDeps } from '../ports.ts';
 import type { Countdown } from './countdown.ts';
@@ -9,6 +11,8 @@ import { Watch } from './watch.ts';
 /** The state that the steps of one episode share. Nothing in it outlasts the episode. */
 export interface Stage {
   readonly episode: Episode;
+  /** The episode's group. A step moves the cluster's focus only to choose or create its fault. */
+  readonly view: ClusterView;
   readonly deps: PlayerDeps;
   /** It is stopped if the cluster is stuck, because a further step might cure that. */
   readonly countdown: Countdown;
@@ -23,9 +27,10 @@ export interface Stage {
 }
 
 export function createStage(episode: Episode, number: number, deps: PlayerDeps, countdown: Countdown): Stage {
-  const watch = new Watch(deps, countdown, episode.electionMs);
+  const view = deps.cluster.groups.view(episode.group ?? wholeCluster);
+  const watch = new Watch(deps, view, countdown, episode.electionMs);
   const faults = new ActiveFaults(deps, number, countdown);
-  const roles = new Roles(deps.cluster, deps.writes, faults);
+  const roles = new Roles(deps.cluster, view, deps.writes, faults);
   const load = new EpisodeLoad(deps, watch, roles);
-  return { episode, deps, countdown, watch, faults, roles, load, isStuck: false, leaderLostNs: null };
+  return { episode, view, deps, countdown, watch, faults, roles, load, isStuck: false, leaderLostNs: null };
 }

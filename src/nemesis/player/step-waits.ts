@@ -155,7 +155,7 @@ export class StepWaits {
 
     const { service } = deps;
     if (leavesQuorum && minMs === undefined) {
-      await watch.forWrites(fewWrites, watch.nodes, watch.longFaultMs - elapsedMs());
+      await watch.forWrites(fewWrites, 'any', watch.longFaultMs - elapsedMs());
     } else if (leavesQuorum && service !== undefined) {
       await watch.until(() => service.isServed(sinceNs, hit), service.timeoutMs - elapsedMs());
     }
@@ -165,7 +165,11 @@ export class StepWaits {
     const { deps, countdown, watch, faults, roles } = this.#stage;
     const limits = { timeoutMs: watch.timeoutMs(this.#eventTimeout), electionMs: watch.electionMs };
     void faults.track(roles.findLeader());
-    const event = await awaitEvent(deps.cluster, countdown, { ...wait, ...limits, nodes: [roles.focus] });
+    const event = await awaitEvent(deps.cluster, this.#stage.view, countdown, {
+      ...wait,
+      ...limits,
+      nodes: [roles.focus],
+    });
     this.#eventTimeout = event === null ? 'request' : 'nextEvent';
     return this.#delayAfter(event, wait.delayMs);
   }
@@ -173,7 +177,7 @@ export class StepWaits {
   async #forElection(delayMs: number): Promise<string | null> {
     const { deps, countdown, watch, roles } = this.#stage;
     const limits = { timeoutMs: watch.timeoutMs('election'), electionMs: watch.electionMs };
-    const event = await awaitEvent(deps.cluster, countdown, {
+    const event = await awaitEvent(deps.cluster, this.#stage.view, countdown, {
       topic: 'elected',
       nth: 1,
       ...limits,
@@ -253,7 +257,10 @@ export class StepWaits {
  * Whether the other nodes may have to time out and elect a successor. A leader that shuts down
  * gracefully may hand over at once.
  */
-function forcesElection({ fault: { effects, hit, leavesQuorum }, leader }: ActiveFault, watch: Watch): boolean {
+function forcesElection({ fault: { effects, hit, leavesQuorum }, leader, group }: ActiveFault, watch: Watch): boolean {
+  if (group !== watch.group.name || !watch.group.hasLeader) {
+    return false;
+  }
   const isAbrupt = effects.some(
     (effect) => effect.kind === 'cut' || effect.kind === 'paused' || (effect.kind === 'down' && effect.by !== 'term'),
   );
@@ -268,8 +275,8 @@ const maxRoutinePatterns = 30;
 
 /** Resolves to the patterns of the file operations and lines of output that any write causes. */
 export async function learnRoutine({ deps, watch, load }: Stage): Promise<readonly string[]> {
-  const recorders = await Promise.all(watch.nodes.flatMap((node) => deps.cluster.breakpoints?.record(node) ?? []));
-  await load.whileWriting(() => watch.forWrites(routineWrites, watch.nodes, routineTimeoutMs));
+  const recorders = await Promise.all(watch.servers.flatMap((node) => deps.cluster.breakpoints?.record(node) ?? []));
+  await load.whileWriting(() => watch.forWrites(routineWrites, 'any', routineTimeoutMs));
   const recordings = await Promise.all(recorders.map((recorder) => recorder.take()));
   await Promise.all(recorders.map((recorder) => recorder.end()));
   const repeated = recordings.flatMap((events) => [...countPatterns(events)].filter(([, count]) => count > 1));

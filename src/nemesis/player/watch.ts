@@ -5,10 +5,16 @@
 // If the system defines no `status`, the leader is the one node that acknowledges writes. If all
 // nodes do, because followers forward them, a step has to guess the leader. The guess was right if
 // writes stall when that node is disabled.
+//
+// Roles are those of the episode's group. A wait for the writes of given nodes counts only the
+// group's keys, as far as `holds` tells them. Other waits count every write, because the workload
+// may have no key in the group.
 
 import { servingNodes } from '../../cluster/cluster.ts';
+import type { Group } from '../../cluster/groups.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
-import type { ReportedStatus } from '../../cluster/reports.ts';
+import { type ReportedStatus, wholeCluster } from '../../cluster/reports.ts';
+import type { ClusterView } from '../../cluster/view.ts';
 import type { TriggerKind } from '../../history/episode.ts';
 import type { AcknowledgedWrite, PlayerDeps, Write } from '../ports.ts';
 import type { Countdown } from './countdown.ts';
@@ -54,23 +60,49 @@ const writesPerSample = 12;
 const intervalsPerStall = 8;
 const minStallMs = 100;
 
+/** Whether a write may have gone to this group. One without keys may have gone to any. */
+export function mayConcern({ holds }: Group, { keys }: AcknowledgedWrite): boolean {
+  return holds === undefined || keys.length === 0 || keys.some(holds);
+}
+
 export class Watch {
-  readonly nodes: readonly string[];
+  /** The nodes that have clients, in any group. */
+  readonly servers: readonly string[];
   readonly hasStatus: boolean;
   /** The time within which a node that has lost its leader campaigns. */
   readonly electionMs: number;
   readonly failoversMs: number[] = [];
   readonly #deps: PlayerDeps;
+  readonly #view: ClusterView;
   readonly #countdown: Countdown;
   /** The last writes that `forCalm` has seen. */
   #sample: readonly Write[] = [];
 
-  constructor(deps: PlayerDeps, countdown: Countdown, electionMs: number) {
-    this.nodes = servingNodes(deps.cluster);
-    this.hasStatus = deps.cluster.view.hasStatus;
+  constructor(deps: PlayerDeps, view: ClusterView, countdown: Countdown, electionMs: number) {
+    this.servers = servingNodes(deps.cluster);
+    this.hasStatus = view.hasStatus;
+    this.#view = view;
     this.electionMs = electionMs;
     this.#deps = deps;
     this.#countdown = countdown;
+  }
+
+  get group(): Group {
+    return this.#deps.cluster.groups.get(this.#view.group);
+  }
+
+  /** The group's members. */
+  get nodes(): readonly string[] {
+    return this.#view.members;
+  }
+
+  /** Whether a write that a member acknowledges is known to have gone to this group. */
+  get knowsOwnWrites(): boolean {
+    const { cluster, writes } = this.#deps;
+    const { name, members, holds } = this.group;
+    const sharesMember = (other: Group) => other.name !== name && other.members.some((node) => members.includes(node));
+    const showsKeys = holds !== undefined && writes.acknowledged().every(({ keys }) => keys.length > 0);
+    return showsKeys || !cluster.groups.all.some(sharesMember);
   }
 
   /** False if leaders are only guessed. */
@@ -123,13 +155,13 @@ export class Watch {
   }
 
   /** Returns a function that counts the writes that begin from now on, and `nodes` acknowledge. */
-  writeCounter(nodes = this.nodes): () => number {
+  writeCounter(nodes: readonly string[] | 'any' = 'any'): () => number {
     const sinceNs = this.nowNs();
     return () => this.#acknowledged(nodes, sinceNs).length;
   }
 
   status(node: string): Promise<ReportedStatus | null> {
-    return this.#deps.cluster.view.peek(node);
+    return this.#view.peek(node);
   }
 
   /** The statuses of those nodes that respond. */
@@ -206,7 +238,8 @@ export class Watch {
   async forSuccessor(nodes: readonly string[], lostNs = this.nowNs()): Promise<ReportedStatus | null> {
     const sinceNs = this.nowNs();
     const successor = await this.forLeader(nodes);
-    const electedNs = this.#acknowledged(nodes, sinceNs)[0]?.endNs ?? this.nowNs();
+    const [write] = this.knowsOwnWrites ? this.#acknowledged(nodes, sinceNs) : [];
+    const electedNs = write?.endNs ?? this.nowNs();
     if (successor === null || (!this.knowsLeader && (electedNs - sinceNs) / 1e6 < this.#stallMs())) {
       return null;
     }
@@ -234,11 +267,15 @@ export class Watch {
   /** Resolves to the node of the nth trigger from now, or to null on timeout. Sends no request. */
   async forNthTrigger(
     kind: TriggerKind,
-    { nodes = this.#deps.cluster.nodes, nth = 1, timeoutMs = this.timeoutMs('progress') },
+    {
+      nodes = this.#view.group === wholeCluster ? this.#deps.cluster.nodes : this.nodes,
+      nth = 1,
+      timeoutMs = this.timeoutMs('progress'),
+    },
   ): Promise<string | null> {
     const timeout = this.#countdown.fork();
     const reporters: string[] = [];
-    const unsubscribe = this.#deps.cluster.view.triggers.subscribe((trigger) => {
+    const unsubscribe = this.#view.triggers.subscribe((trigger) => {
       if (trigger.kind === kind && nodes.includes(trigger.node) && reporters.push(trigger.node) === nth) {
         timeout.stop();
       }
@@ -249,8 +286,8 @@ export class Watch {
     return reporters[nth - 1] ?? null;
   }
 
-  /** Waits until `nodes` have acknowledged `count` new writes. Resolves to false on timeout. */
-  forWrites(count: number, nodes: readonly string[], timeoutMs = this.reactionTimeoutMs): Promise<boolean> {
+  /** Waits until `nodes`, or any, have acknowledged `count` new writes. False on timeout. */
+  forWrites(count: number, nodes: readonly string[] | 'any', timeoutMs = this.reactionTimeoutMs): Promise<boolean> {
     const countWrites = this.writeCounter(nodes);
     return this.until(() => countWrites() >= count, timeoutMs);
   }
@@ -260,7 +297,7 @@ export class Watch {
     const { writes } = this.#deps;
     // Followers may refuse all writes, so after a while a write on any one node is enough.
     const lateNs = this.nowNs() + (this.longFaultMs / 2) * 1e6;
-    const isServing = () => writes.haveAllWritten() || this.#acknowledged(this.nodes, lateNs).length > 0;
+    const isServing = () => writes.haveAllWritten() || this.#acknowledged('any', lateNs).length > 0;
     await this.until(isServing, this.reactionTimeoutMs, 'fast');
   }
 
@@ -268,7 +305,7 @@ export class Watch {
   async forCalm(minMs = 0): Promise<void> {
     const endNs = this.nowNs() + minMs * 1e6;
     const count = this.hasStatus ? 2 * fewWrites : writesPerSample;
-    await this.forWrites(count, this.nodes, Math.min(this.longFaultMs, this.#countdown.remainingMs / 4));
+    await this.forWrites(count, 'any', Math.min(this.longFaultMs, this.#countdown.remainingMs / 4));
     await this.#countdown.sleep((endNs - this.nowNs()) / 1e6);
     this.#sample = this.#deps.writes.acknowledged().slice(-writesPerSample);
   }
@@ -280,8 +317,13 @@ export class Watch {
       : asLeader(this.soleWriter() ?? this.nodes[guess % this.nodes.length]);
   }
 
-  #acknowledged(nodes: readonly string[], sinceNs: number): readonly AcknowledgedWrite[] {
-    return this.#deps.writes.acknowledged().filter(({ node, beginNs }) => beginNs >= sinceNs && nodes.includes(node));
+  #acknowledged(nodes: readonly string[] | 'any', sinceNs: number): readonly AcknowledgedWrite[] {
+    const recent = this.#deps.writes.acknowledged().filter(({ beginNs }) => beginNs >= sinceNs);
+    if (nodes === 'any') {
+      return recent.filter(({ node }) => this.servers.includes(node));
+    }
+    const { group } = this;
+    return recent.filter((write) => nodes.includes(write.node) && mayConcern(group, write));
   }
 
   /** Returns the shortest gap between acknowledged writes that counts as an outage. */

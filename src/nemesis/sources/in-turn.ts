@@ -1,22 +1,36 @@
 // One episode after another, each with a single fault or a hard case. `inTurn` yields:
 //
-// 1. the failover test: a long fault that hits the leader, and leaves a quorum;
+// 1. the failover test of each group: a long fault that hits its leader, and leaves a quorum;
 // 2. one fault of each other nemesis, and then what is left to do under mixed versions;
+
 // 3. the hard cases, if the cluster holds elections;
 // 4. with several nemeses and elections, another fault of each, and two random episodes;
 // 5. until the time limit, more faults and random episodes by turns.
 //
-// Only a run without a time limit of the user's goes into overtime, for the first four.
+// Only a run without a time limit of the user's goes into overtime, for the first four. Failover
+// tests that do not fit into half of the time follow the fourth. The groups take turns in the rest.
 
 import { servingNodes } from '../../cluster/cluster.ts';
+import type { Group } from '../../cluster/groups.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import type { Episode, NemesisStep } from '../../history/episode.ts';
+import { canLoseMember, nemesesFor } from '../aim.ts';
 import { casesOf, plannedCases } from '../hard-cases/cases.ts';
+import { suitsHardCases } from '../hard-cases/hard-case.ts';
 import type { Nemesis } from '../nemesis.ts';
-import { longFaultMsOf } from '../player/watch.ts';
+import { longFaultMsOf, mayConcern } from '../player/watch.ts';
 import { traitsOf } from '../spec.ts';
 import { hasTiming } from '../timing.ts';
 import { randomEpisode } from './random.ts';
-import { electionMsOf, hasElections, type SourceContext, settleAfter } from './source.ts';
+import {
+  about,
+  electionMsOf,
+  groupField,
+  hasElections,
+  preferring,
+  type SourceContext,
+  settleAfter,
+} from './source.ts';
 import { times } from './step-drawer.ts';
 import { timedSteps } from './timed.ts';
 
@@ -45,8 +59,15 @@ export function* inTurn(context: SourceContext): Iterable<Episode> {
 
   const free = nemeses.filter(({ spec }) => !hasTiming(spec));
   const round = free.flatMap((nemesis) => times(nemesis.name === 'action' ? actionRepeats : 1, nemesis));
-  const tester = yield* failoverTest(context, free, round.length);
-  yield* eachOnce(context, round.toSpliced(round.indexOf(tester!), 1));
+  const testers = new Map<string, Nemesis>();
+  const halfMs = shareOf(context, 2);
+  const hasFirstHalf = () => testers.size === 0 || shareOf(context, 1) > halfMs;
+  yield* failoverTests(context, free, testers, { shares: round.length, hasTime: hasFirstHalf });
+  const used = new Set(testers.values());
+  yield* eachOnce(
+    context,
+    round.filter((nemesis) => !used.delete(nemesis)),
+  );
   yield* eachOnce(context, underMixedVersions(free));
   yield* hardCasePass(context);
 
@@ -58,8 +79,12 @@ export function* inTurn(context: SourceContext): Iterable<Episode> {
       yield randomEpisode(context, ++randomCount);
     }
   }
+  yield* failoverTests(context, free, testers, {
+    shares: 1,
+    hasTime: () => hasTime(context, 'fault', context.overtimeMs),
+  });
   for (let turn = 0; round.length > 0 && hasTime(context, 'fault'); turn++) {
-    yield singleFault(context, round[turn % round.length]!, 1);
+    yield nextFault(context, round[turn % round.length]!, 1);
     if (allowsRandom() && hasTime(context, 'random')) {
       yield randomEpisode(context, ++randomCount);
     }
@@ -89,34 +114,83 @@ export function* onlyHardCases(context: SourceContext): Iterable<Episode> {
   }
 }
 
+/** Tests the failover of one group, in order to measure an election. */
+export function failoverTest(context: SourceContext, nemeses: readonly Nemesis[], shares: number, isLong = true) {
+  const testers = new Map<string, Nemesis>();
+  return failoverTests(context, nemeses, testers, { shares, isLong, hasTime: () => testers.size === 0 });
+}
+
+interface FailoverLimits {
+  /** Among how many faults the time limit is divided, if only one group is left to test. */
+  readonly shares: number;
+  readonly isLong?: boolean;
+  hasTime(): boolean;
+}
+
+/** Tests each group that `testers` lacks, and adds it with the nemesis that was used. */
+function* failoverTests(
+  context: SourceContext,
+  nemeses: readonly Nemesis[],
+  testers: Map<string, Nemesis>,
+  { shares, isLong = true, hasTime }: FailoverLimits,
+): Iterable<Episode> {
+  while (hasTime()) {
+    const pending = context.cluster.groups.all.filter(
+      (group) => !testers.has(group.name) && testerOf(about(group, context), nemeses) !== undefined,
+    );
+    // An election is measured first. Then come the coordinators, on which all groups depend.
+    const [group] = preferring(pending, (each) => (testers.size === 0 ? canLoseMember(each) : each.isCoordinator));
+    if (group === undefined) {
+      return;
+    }
+    const own = about(group, context);
+    const tester = testerOf(own, nemeses)!;
+    testers.set(group.name, tester);
+    context.turns.next(tester, [group]);
+    yield* testFailover(own, tester, shares + pending.length - 1, isLong);
+  }
+}
+
+/**
+ * Undefined if no nemesis can choose a member, or the group has neither a leader nor a spare one.
+ */
+function testerOf({ cluster, group, hasSpareReplica }: SourceContext, nemeses: readonly Nemesis[]) {
+  const able = nemesesFor(group, nemeses, cluster);
+  if (group.name === wholeCluster) {
+    return able.find(({ stopsNodes }) => stopsNodes && hasSpareReplica) ?? able[0];
+  }
+  const choosing = group.hasLeader || hasSpareReplica ? able.filter(({ spec }) => !('nodes' in spec.options)) : [];
+  return choosing.find(({ stopsNodes }) => stopsNodes) ?? choosing[0];
+}
+
 /**
  * Shows whether clients are served again within the system's `failoverMs`, and measures an
- * election. If that fails, it aims at another node, which may be the leader. Returns the nemesis
- * that it has used. `shares` says among how many faults the time limit is divided.
+ * election. If that fails, it aims at another node, which may be the leader.
  */
-export function* failoverTest(context: SourceContext, nemeses: readonly Nemesis[], shares: number, isLong = true) {
-  const { cluster, hasSpareReplica } = context;
-  const tester = nemeses.find(({ stopsNodes }) => stopsNodes && hasSpareReplica) ?? nemeses[0];
-  if (tester === undefined) {
-    return undefined;
-  }
-
-  const nodeCount = servingNodes(cluster).length;
-  const suspectCount = cluster.view.hasStatus ? 2 : nodeCount;
-  const attempts = hasSpareReplica && tester.stopsNodes ? suspectCount : 1;
+function* testFailover(context: SourceContext, tester: Nemesis, shares: number, isLong: boolean): Iterable<Episode> {
+  const { cluster, group, hasSpareReplica } = context;
+  const nodeCount = group.members.length;
+  const suspectCount = cluster.groups.view(group.name).hasStatus ? 2 : nodeCount;
+  const attempts = hasSpareReplica && group.hasLeader && tester.stopsNodes ? suspectCount : 1;
+  const isAimed = hasSpareReplica || group.name !== wholeCluster;
   for (let attempt = 0; attempt < attempts && (attempt === 0 || !hasElections(context)); attempt++) {
-    const aim = { at: 'leader', choice: attempt / nodeCount } as const;
+    const aim = { at: group.hasLeader ? 'leader' : 'any', choice: attempt / nodeCount } as const;
     const minMs = isLong ? Math.min(warmUpMs, Math.floor(shareOf(context, shares) / 8)) : 0;
-    const fields = { wait: { for: 'writes', minMs }, quorum: 'preferred', ...(hasSpareReplica && { aim }) } as const;
+    const fields = { wait: { for: 'writes', minMs }, quorum: 'preferred', ...(isAimed && { aim }) } as const;
     yield singleFault(context, tester, shares, fields, isLong && attempt === 0);
   }
-  return tester;
 }
 
 function* eachOnce(context: SourceContext, nemeses: readonly Nemesis[]): Iterable<Episode> {
   for (const [index, nemesis] of nemeses.entries()) {
-    yield singleFault(context, nemesis, nemeses.length - index);
+    yield nextFault(context, nemesis, nemeses.length - index);
   }
+}
+
+/** A single fault in the group whose turn it is. */
+function nextFault(context: SourceContext, nemesis: Nemesis, shares: number): Episode {
+  const group = context.turns.next(nemesis, nemesis.groupsIn(context.cluster));
+  return singleFault(about(group ?? context.group, context), nemesis, shares);
 }
 
 /**
@@ -139,6 +213,7 @@ function singleFault(
   const minMs = Math.min(longFaultMsOf(electionMs, electionTimeoutMs !== undefined), Math.ceil(shareMs / 2));
   const holds = isLong && nemesis.impact !== 'planned-change' && nemesis.name !== 'action';
   return {
+    ...groupField(context),
     electionMs,
     steps: [
       { wait: { for: 'writes' }, kind: 'nemesis', nemesis: nemeses.indexOf(nemesis), ...fields },
@@ -160,13 +235,18 @@ function* hardCasePass(context: SourceContext) {
   const queue = random
     .shuffle(planned.filter(({ hardCase }) => !isOutOfReach(hardCase.name)))
     .map((each) => ({ ...each, attempts: 0 }));
-  const suspectCount = cluster.view.hasStatus ? 1 : servingNodes(cluster).length;
+  const suspectCount = cluster.groups.whole.hasStatus ? 1 : servingNodes(cluster).length;
   let mayReach = false;
 
   for (let next = queue.shift(); next && hasTime(context, 'hardCase', context.overtimeMs); next = queue.shift()) {
-    const { hardCase, nemesis } = next;
+    const { hardCase, nemesis, index } = next;
+    const group = nextCaseGroup(context, nemeses[index]!);
+    if (group === undefined) {
+      continue;
+    }
     const step = { name: hardCase.name, nemesis, guess: played.length, seed: random.integer(0, 0xffffffff) };
     yield {
+      ...groupField(about(group, context)),
       electionMs: electionMsOf(context, timeoutSpread),
       steps: [{ wait: { for: 'writes' }, kind: 'hard-case', ...step }],
     } satisfies Episode;
@@ -190,6 +270,13 @@ function* hardCasePass(context: SourceContext) {
     }
   }
   return mayReach;
+}
+
+/** A hard case needs writes, so the groups that have lately had some are preferred. */
+function nextCaseGroup({ cluster, turns, writes }: SourceContext, nemesis: Nemesis): Group | undefined {
+  const hasWrites = (group: Group) =>
+    writes.acknowledged().some((write) => group.members.includes(write.node) && mayConcern(group, write));
+  return turns.next('hard cases', preferring(nemesis.groupsIn(cluster).filter(suitsHardCases), hasWrites));
 }
 
 function wasReached({ played }: SourceContext, name: string): boolean {

@@ -13,7 +13,7 @@ import { type Episode, type NemesisStep, type TriggerKind, triggerKinds } from '
 import type { Impact } from '../nemesis.ts';
 import { hasTiming } from '../timing.ts';
 import { failoverTest } from './in-turn.ts';
-import { failoverMsOf, type SourceContext, settleAfter } from './source.ts';
+import { about, failoverMsOf, groupField, type SourceContext, settleAfter } from './source.ts';
 
 /** Faults range from too short for any timeout to longer than an election. */
 const faultDurations = [0.1, 0.7, 2.5, 2.5, 5];
@@ -82,10 +82,11 @@ export function* overlap(context: SourceContext): Iterable<Episode> {
     meanGap: random.pick(gaps),
   }));
 
+  const hasStatus = cluster.groups.view(context.group.name).hasStatus;
   for (let isLast = false; !isLast;) {
     const remaining = context.remainingMs() / unitMs;
     const drawn = random.integer(...episodeLengths);
-    isLast = !cluster.view.hasStatus || drawn + episodeLengths[0] > remaining;
+    isLast = !hasStatus || drawn + episodeLengths[0] > remaining;
     const drawer = { nemeses, random, unitMs, length: isLast ? remaining : drawn };
     const steps = groups
       .filter(({ indexes }) => indexes.length > 0)
@@ -94,7 +95,10 @@ export function* overlap(context: SourceContext): Iterable<Episode> {
         ...chances.flatMap(({ kind, chance }) => triggerSteps(drawer, group, kind, chance)),
       ])
       .sort((a, b) => a.atMs - b.atMs);
+    // Without `status`, one episode lasts for the whole run, so its nemeses take the turns.
+    const aimedAt = context.turns.next('overlap', hasStatus ? nemeses.flatMap((each) => each.groupsIn(cluster)) : []);
     yield {
+      ...(aimedAt && groupField(about(aimedAt, context))),
       electionMs: Math.ceil(electionTimeoutMs?.[1] ?? 2 * unitMs),
       settlesSilently: true,
       steps: isLast ? [...steps, settleAfter({ for: 'end' })] : steps,

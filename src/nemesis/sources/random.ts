@@ -2,9 +2,11 @@
 
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { Episode } from '../../history/episode.ts';
+import { canLoseMember, nemesesFor } from '../aim.ts';
 import { seesProtocol } from '../player/events.ts';
-import { stepsOf } from '../player/fault-steps.ts';
-import { electionMsOf, type SourceContext } from './source.ts';
+import { allowsAbsence, stepsOf } from '../player/fault-steps.ts';
+import { drawEpisode } from './grammar.ts';
+import { about, electionMsOf, groupField, preferring, type SourceContext } from './source.ts';
 
 /** The rest of a real failover goes to injecting the fault, to the votes, and to noticing it. */
 const realTimeoutShare = 0.65;
@@ -15,8 +17,13 @@ export function* randomEpisodes(context: SourceContext): Iterable<Episode> {
   }
 }
 
-export function randomEpisode(context: SourceContext, nth: number): Episode {
-  const { cluster, nemeses, random } = context;
+export function randomEpisode(whole: SourceContext, nth: number): Episode {
+  const { cluster, random, turns } = whole;
+  const leaving = whole.nemeses.filter(({ spec }) => allowsAbsence(spec, cluster.system));
+  const groups = leaving.flatMap((nemesis) => nemesis.groupsIn(cluster));
+  const group = turns.next('random', preferring(groups, canLoseMember)) ?? whole.group;
+  const context = about(group, whole);
+  const nemeses = nemesesFor(group, context.nemeses, cluster);
   const { hasVirtualTime, injectsInstantly } = capabilitiesOf(cluster);
   const kinds = nemeses.flatMap(({ spec }) => stepsOf(spec, cluster.system));
   // Once a disk has failed, checks excuse much, and the final restart is left out. So that happens
@@ -26,8 +33,12 @@ export function randomEpisode(context: SourceContext, nth: number): Episode {
     kinds: kinds.filter((kind) => kind !== 'fail-disk' || mayFailDisk),
     electionMs: electionMsOf(context, injectsInstantly ? 1 : realTimeoutShare),
     seesProtocol: seesProtocol(cluster),
-    hasBreakpoints: cluster.breakpoints !== null,
+    hasBreakpoints: cluster.breakpoints !== null && !group.isCoordinator,
     isRealTime: !hasVirtualTime,
   };
-  return context.drawEpisode(random.fork(`episode ${nth}`), vocabulary, nth);
+  // The system's grammar may choose a dependency or any node instead of a member.
+  const staysInGroup = group.isCoordinator || nemeses.some(({ spec }) => 'group' in spec.options);
+  const episode = (staysInGroup ? drawEpisode : context.drawEpisode)(random.fork(`episode ${nth}`), vocabulary, nth);
+  const isInGroup = episode.focus?.role !== 'dependency' && episode.focus?.role !== 'instance';
+  return { ...groupField(isInGroup ? context : whole), ...episode };
 }

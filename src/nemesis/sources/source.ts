@@ -4,8 +4,12 @@
 import type { Range } from '../../base/duration.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
+import type { Group } from '../../cluster/groups.ts';
+import { wholeCluster } from '../../cluster/reports.ts';
 import type { Episode, PlayedEpisode, RoleStep, StepWait } from '../../history/episode.ts';
+import { canLoseMember, type Turns } from '../aim.ts';
 import type { Nemesis } from '../nemesis.ts';
+import type { WriteMonitor } from '../ports.ts';
 import type { Vocabulary } from './step-drawer.ts';
 
 export const sourceNames = ['in-turn', 'hard-cases', 'random', 'overlap', 'timed', 'crash-points'] as const;
@@ -18,6 +22,10 @@ export interface SourceContext {
   readonly nemeses: readonly Nemesis[];
   readonly random: Random;
   readonly played: readonly PlayedEpisode[];
+  readonly writes: Pick<WriteMonitor, 'acknowledged'>;
+  /** The group that elections and replicas refer to: all serving nodes, except after `about`. */
+  readonly group: Group;
+  readonly turns: Turns;
   /** The system's stated election timeout. If undefined, a failover test measures one. */
   readonly electionTimeoutMs: Range | undefined;
   /** Whether the system is replicated, and can work without one node. */
@@ -32,14 +40,39 @@ export interface SourceContext {
   drawEpisode(random: Random, vocabulary: Vocabulary, nth: number): Episode;
 }
 
+/** Returns the context for an episode in this group. */
+export function about(group: Group, context: SourceContext): SourceContext {
+  if (group.name === wholeCluster) {
+    return { ...context, group };
+  }
+  const electionTimeoutMs = group.isCoordinator ? undefined : context.electionTimeoutMs;
+  return { ...context, group, electionTimeoutMs, hasSpareReplica: canLoseMember(group) };
+}
+
+/** The field `group` of an episode. A cluster with only one group needs none. */
+export function groupField({ cluster, group }: SourceContext): Pick<Episode, 'group'> {
+  return cluster.groups.hasNamed ? { group: group.name } : {};
+}
+
+/** The groups for which `isPreferred` holds, or else all. */
+export function preferring(groups: readonly Group[], isPreferred: (group: Group) => boolean): readonly Group[] {
+  return groups.some(isPreferred) ? groups.filter(isPreferred) : groups;
+}
+
 /** The election timeout that is assumed until a failover has been measured, and its lower bound. */
 export const assumedElectionMs = 1000;
 const minElectionMs = 300;
 const recentEpisodes = 100;
 
-/** A split vote makes a failover take several timeouts, so this is the lower median. */
-export function failoverMsOf({ played }: SourceContext): number | undefined {
-  const sorted = played.slice(-recentEpisodes).flatMap(({ failoversMs }) => failoversMs);
+/**
+ * A split vote makes a failover take several timeouts, so this is the lower median. The groups of
+ * the serving nodes run one program and share their measurements, but a coordinator has its own.
+ */
+export function failoverMsOf({ cluster, group, played }: SourceContext): number | undefined {
+  const isAlike = ({ group: name = wholeCluster }: PlayedEpisode) =>
+    name === group.name || !(group.isCoordinator || cluster.groups.get(name).isCoordinator);
+  const recent = played.filter(isAlike).slice(-recentEpisodes);
+  const sorted = recent.flatMap(({ failoversMs }) => failoversMs);
   return sorted.sort((a, b) => a - b)[Math.floor((sorted.length - 1) / 2)];
 }
 
@@ -52,7 +85,7 @@ export function electionMsOf(context: SourceContext, factor: number): number {
 
 /** Whether the cluster is known to replace a leader that is lost. */
 export function hasElections(context: SourceContext): boolean {
-  const mayElect = context.hasSpareReplica && !context.cluster.view.hasSeveralLeaders;
+  const mayElect = context.hasSpareReplica && !context.cluster.groups.view(context.group.name).hasSeveralLeaders;
   return mayElect && (context.electionTimeoutMs ?? failoverMsOf(context)) !== undefined;
 }
 

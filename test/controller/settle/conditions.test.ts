@@ -137,7 +137,7 @@ function repeat(action: 'snapshot' | 'transfer' | 'change', count = 2): Wait {
     } else if (action === 'change') {
       log.changes.push({ hasLearners: false, hasSucceeded: true });
     }
-    log.hasTransferred = action === 'transfer';
+    log.transferredGroup = action === 'transfer' ? '' : undefined;
     return settle(run, actionsWorkAgain(run));
   };
 }

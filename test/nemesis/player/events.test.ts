@@ -22,7 +22,7 @@ async function eventIn(parts: object, wait: Wait, act = () => {}): Promise<strin
     ...parts,
   } as unknown as Cluster;
   const awaited = { nodes: ['n1'], nth: 1, timeoutMs: 1000, electionMs: 160, ...wait };
-  const event = awaitEvent(cluster, new Countdown(clock, Infinity), awaited);
+  const event = awaitEvent(cluster, cluster.view, new Countdown(clock, Infinity), awaited);
   act();
   return (await clock.drive(event))?.deed ?? null;
 }

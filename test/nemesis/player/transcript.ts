@@ -110,7 +110,7 @@ function startClients(cluster: SimCluster, countdown: Countdown): Pick<PlayerDep
     const beginNs = clock.nowNs();
     const response = await callNode(cluster, node, request, 200).catch(() => null);
     if (response?.status === 200) {
-      acknowledged.push({ node, beginNs, endNs: clock.nowNs() });
+      acknowledged.push({ node, beginNs, endNs: clock.nowNs(), keys: [] });
     }
   };
   for (const node of nodes) {

@@ -2,7 +2,10 @@
 
 import { seededRandom } from '../../../src/base/random.ts';
 import type { Cluster } from '../../../src/cluster/cluster.ts';
+import { Groups } from '../../../src/cluster/groups.ts';
+import { wholeCluster } from '../../../src/cluster/reports.ts';
 import type { Episode, PlayedEpisode } from '../../../src/history/episode.ts';
+import { Turns } from '../../../src/nemesis/aim.ts';
 import type { Source, SourceContext } from '../../../src/nemesis/sources/source.ts';
 import { createNemesis, parseNemesis } from '../../../src/nemesis/spec.ts';
 
@@ -25,13 +28,18 @@ export function drain(source: Source, setting: Setting): Episode[] {
   const random = seededRandom(seed);
   const played: PlayedEpisode[] = [];
   const remainingMs = () => timeLimitMs - played.length * episodeMs;
-  const cluster = { backend: 'sim', nodes, system: {}, view: { hasStatus }, inspector: null, breakpoints: null };
+  const system = { status: hasStatus ? () => {} : undefined };
+  const machines = { backend: 'sim', nodes, system, inspector: null, breakpoints: null } as unknown as Cluster;
+  const groups = new Groups(machines, nodes);
   const context: SourceContext = {
     electionTimeoutMs: [100, 200],
     hasSpareReplica: true,
     episodeCount: undefined,
     ...setting,
-    cluster: cluster as unknown as Cluster,
+    cluster: { ...machines, groups },
+    group: groups.get(wholeCluster),
+    turns: new Turns(),
+    writes: { acknowledged: () => [] },
     nemeses: setting.nemeses.map((text) => createNemesis(parseNemesis(text), { random, nodes }, timeLimitMs)),
     random,
     played,

@@ -11,7 +11,11 @@ import { fullEnding } from '../../shrunk-run.ts';
 import { withFocusObject } from './events.ts';
 import { mapRecords } from './records.ts';
 
-export const testMigrations: readonly Migration[] = [fromUnversioned];
+export const testMigrations: readonly Migration[] = [
+  fromUnversioned,
+  // Version 2 adds the optional `group` of planned episodes and faults.
+  (test) => test,
+];
 
 function fromUnversioned(test: Fields): Fields {
   const { options, shrunkFrom } = test;
