@@ -17,6 +17,8 @@ export default defineSystem({
   kind: 'replicated',
   program: '../services/owners.js',
   nodes: 3,
+  // The nodes do not talk to each other, so a partition has no effect.
+  survives: ['kill', 'pause'],
   failoverMs: 5000,
   options: { ...styled.options, status: { summary: 'more fields of the status, as JSON', default: '{}' } },
   status: async (node, { options }) => ({ ...(await method(node, 'status')()), ...JSON.parse(options.status) }),
