@@ -145,13 +145,13 @@ describe('layers', () => {
     ]);
   });
 
-  it("calls a system's `status` only through the cluster's view", () => {
+  it("calls a system's `status` only through the cluster's reports", () => {
     // Unlike the other functions of that name, it takes a node and the cluster's plan.
     const callsStatus = /[sS]ystem\.status(\?\.|!)?\(|\bstatus(\?\.|!)?\([^:\n]*, [\w.#]*plan\)/;
     // The layers up to the simulator only wrap `status`, to build another system's definition.
     const harness = files.filter((file) => layers.indexOf(file.split('/')[0] ?? '') > layers.indexOf('simulator'));
-    expect(harness.filter((file) => callsStatus.test(sourceOf(file)))).toEqual(['cluster/view.ts']);
-    expect(harness.filter((file) => /const \w*statusTimeout/i.test(sourceOf(file)))).toEqual(['cluster/view.ts']);
+    expect(harness.filter((file) => callsStatus.test(sourceOf(file)))).toEqual(['cluster/reports.ts']);
+    expect(harness.filter((file) => /const \w*statusTimeout/i.test(sourceOf(file)))).toEqual(['cluster/reports.ts']);
   });
 
   it('has nothing that imports the command line', () => {
