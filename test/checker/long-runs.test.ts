@@ -62,6 +62,25 @@ it.each<[string, (history: Operation[]) => unknown]>([
   expect(growthOf(historyOf, check)).toBeLessThan(maxGrowth);
 });
 
+/** In each round a new key of one shard fails for long, while another key is served. */
+function deadKeysOf(rounds: number): Operation[] {
+  return Array.from({ length: rounds }, (_, round) => {
+    const group = { name: `s${round % 3}`, members: ['n1'], quorum: 1, claimsKeys: true, gained: [`k${round}`] };
+    const requests = [
+      ...call(0, 'add', 1, 'ok').map((request) => ({ ...request, key: 'live' })),
+      ...call(round + 1, 'add', 1).map((request) => ({ ...request, key: `k${round}` })),
+    ];
+    return [...call('nemesis', 'group', group), ...Array.from({ length: 12 }, () => requests).flat()];
+  })
+    .flat()
+    .map((operation, index) => ({ ...operation, index, time: index * 1e8 }));
+}
+
+it('checks the progress of keys and shards in n log n', () => {
+  const check = (history: Operation[]) => expect(checkProgress(history, 3000).valid).toBe(false);
+  expect(growthOf(deadKeysOf, check)).toBeLessThan(maxGrowth);
+});
+
 it.each<[string, (faults: FaultRecord[]) => unknown]>([
   ['the quorum of one fault', (faults) => describeQuorum(faults, 10)],
   [

@@ -1,11 +1,11 @@
 // The rule of liveness: a system owes service whenever it can give it.
 //
 // *During faults*, while they stay the same and leave a majority healthy, it serves each kind of
-// operation within `failoverMs`. *After faults*, it has the recovery timeout, and then owes all
-// that it did before them: each node serves its load, subscriptions catch up, and the operator's
-// actions work. Replicas have `convergenceMs` to catch up. A breach takes proof: `minFailures`
-// attempts have failed, the last of them too late, or nothing has advanced for a whole timeout. If
-// the host or the load may be the cause, the verdict is unknown.
+// operation on each key within `failoverMs`. *After faults*, it has the recovery timeout, and then
+// owes all that it did before them: each node serves its load, subscriptions catch up, and the
+// operator's actions work. Replicas have `convergenceMs` to catch up. A breach takes proof:
+// `minFailures` attempts have failed, the last of them too late, or nothing has advanced for a
+// whole timeout. If the host or the load may be the cause, the verdict is unknown.
 //
 // `progress.ts` applies the first half to a history. For the second, a run waits for *conditions*
 // (`controller/settle/`), and records each wait as a `settle` event, which names its check. This

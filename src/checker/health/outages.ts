@@ -20,7 +20,7 @@ import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
 import { grace, indexFaults, type Period as Span } from './excuses.ts';
 import type { Request } from './failed-requests.ts';
 import { mayHaveEffect } from './faults.ts';
-import { affectedNodes, preserveQuorum } from './quorums.ts';
+import { affectedNodes, GroupLayouts } from './quorums.ts';
 import { indexPeriods } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
@@ -368,10 +368,11 @@ function describeRecovery({ startTime, stopTime }: FaultRecord, { toNs, hasEnded
 }
 
 /**
- * Says whether a majority of the nodes stayed healthy throughout the fault at `index`, given the
- * faults that overlapped it: `yes`, `no`, or for example `no, together with F2 (kill)`.
+ * Says whether a majority of the nodes, or of each group, stayed healthy throughout the fault at
+ * `index`, given the faults that overlapped it: `yes`, `no`, or for example `no, together with F2
+ * (kill)`.
  */
-export function describeQuorum(faults: readonly FaultRecord[], index: number): string {
+export function describeQuorum(faults: readonly FaultRecord[], index: number, layouts = new GroupLayouts([])): string {
   const fault = faults[index]!;
   if (fault.leavesQuorum === undefined) {
     return 'unknown';
@@ -389,9 +390,11 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
   const byTime = indexFaults(concurrent);
   const threats = concurrent
     .map(({ startTime }) => byTime.overlapping(startTime, startTime).filter((other) => endOf(other) > startTime))
-    .filter((active) => active.length > 1 && active.includes(fault) && !preserveQuorum(active));
+    .filter((active) => active.length > 1 && active.includes(fault) && !layouts.keepQuorums(active));
   const hitsHalf = (active: readonly FaultRecord[]) => 2 * affectedNodes(active).size >= (fault.nodeCount ?? Infinity);
-  const certain = threats.find((active) => hitsHalf(active) || active.some(({ leavesQuorum }) => !leavesQuorum));
+  const certain = threats.find(
+    (active) => hitsHalf(active) || active.some(({ leavesQuorum }) => !leavesQuorum) || active.every(({ hub }) => !hub),
+  );
   const threat = certain ?? threats.at(-1);
   if (threat === undefined) {
     return 'yes';

@@ -349,13 +349,16 @@ function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt)
  * to it. Its time ends with its next change of status, or once any node reports a later term.
  */
 function hasSlowLeader(outage: Outage, history: readonly Operation[], maxOutageNs: number): boolean {
+  const effects = outage.window.faults.flatMap((fault) => fault.effects ?? []);
+  const slowed = effects.flatMap((effect) => (effect.kind === 'degraded' && effect.isSlow ? effect.nodes : []));
+  if (slowed.length === 0) {
+    return false;
+  }
   const reports = eventsOf(history, 'node-role');
   const group = groupOf(outage);
   const otherShards = eventsOf(history, 'group').flatMap(({ value }) =>
     group !== undefined && value.claimsKeys && value.name !== group ? value.name : [],
   );
-  const effects = outage.window.faults.flatMap((fault) => fault.effects ?? []);
-  const slowed = effects.flatMap((effect) => (effect.kind === 'degraded' && effect.isSlow ? effect.nodes : []));
   const elections = reports.filter(
     ({ value }) => value.role === 'leader' && slowed.includes(value.node) && !otherShards.includes(value.group ?? ''),
   );

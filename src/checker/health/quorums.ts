@@ -44,6 +44,12 @@ export class GroupLayouts {
     });
   }
 
+  /** Whether all groups could work once the last of these faults had begun. */
+  keepQuorums(faults: readonly FaultRecord[]): boolean {
+    const { groups } = this.#layouts[this.#indexAt(Math.max(...faults.map(({ startTime }) => startTime)))]!;
+    return lostShardsOf(faults, groups)?.length === 0;
+  }
+
   #indexAt(timeNs: number): number {
     return binarySearch(0, this.#layouts.length, (i) => this.#layouts[i]!.sinceNs > timeNs) - 1;
   }

@@ -1,6 +1,7 @@
 import { formatCount, formatElapsed } from '../../base/format.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
 import { describeImpact, describeQuorum } from '../../checker/health/outages.ts';
+import { GroupLayouts } from '../../checker/health/quorums.ts';
 import type { Incident } from '../../checker/incidents.ts';
 import { faultPeriod } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -14,7 +15,7 @@ import { type FaultSpan, faultLink, momentLink, type Timeline } from '../timelin
  * listed first, and the table is collapsed.
  */
 export function faultsSection(
-  { results }: AnalyzedHistory,
+  { operations, results }: AnalyzedHistory,
   timeline: Timeline,
   map: Content = null,
   incidents: readonly Incident[] = [],
@@ -25,10 +26,11 @@ export function faultsSection(
 
   // A majority only matters to a system that elects a leader.
   const hasLeader = results.faults.some(({ leader }) => typeof leader === 'string');
+  const layouts = new GroupLayouts(operations);
   const rows = timeline.listedFaults.map((index) => {
     const band = timeline.bands[index]!;
     const quorum =
-      hasLeader && html`<td data-label="majority unaffected:">${describeQuorum(results.faults, index)}</td>`;
+      hasLeader && html`<td data-label="majority unaffected:">${describeQuorum(results.faults, index, layouts)}</td>`;
     return faultRow(band, timeline.endNs, html`<td class="wide">${describeImpact(results, index)}</td>${quorum}`);
   });
 

@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import { analyzeHistory } from '../../../src/checker/analyze.ts';
+import { extractFaults } from '../../../src/checker/health/faults.ts';
+import { describeQuorum } from '../../../src/checker/health/outages.ts';
 import { checkProgress } from '../../../src/checker/health/progress.ts';
+import { GroupLayouts } from '../../../src/checker/health/quorums.ts';
 import type { GroupValue } from '../../../src/history/event-values.ts';
 import { recordEvent } from '../../../src/history/events.ts';
 import type { FaultDeclaration } from '../../../src/history/fault-events.ts';
@@ -280,6 +283,18 @@ test.each([
     script.fault(1, 20, [machine]);
   }
   expect(script.check().valid).toBe(valid);
+});
+
+test.each([
+  [['q1', 'n1', 'n2'], 'yes'],
+  [['q1', 'q2'], 'no, together with F2 (kill)'],
+])('the report says of faults on %j whether each group kept its majority', (machines, answer) => {
+  const script = new Script().group(0, 'quorum', 'q1 q2 q3', { isCoordinator: true });
+  for (const machine of machines) {
+    script.fault(1, 20, [machine]);
+  }
+  const { history } = script;
+  expect(describeQuorum(extractFaults(history), 0, new GroupLayouts(history))).toBe(answer);
 });
 
 describe('the longest gap in service', () => {
