@@ -146,6 +146,31 @@ it('is a default only for a system that claims it, which may then forget its ter
 
 describe('in a run', { tags: 'integration' }, () => {
   it.each([
+    ['erase', false],
+    ['keep', true],
+  ])('a term that is forgotten after data=%s is blamed: %s', async (data, isBlamed) => {
+    const system: SystemDefinition = {
+      ...idle,
+      isRaft: true,
+      survives: ['kill'],
+      clients: { 'unique-ids': () => ({ generate: async () => ++lastId }) },
+      simulate: (machine) => {
+        starts.push(machine.node);
+        return idle.simulate!(machine);
+      },
+      status: async ({ name }) => {
+        const hasRestarted = starts.indexOf(name) < starts.lastIndexOf(name);
+        return { isLeader: name === (starts.length > 3 ? 'n1' : 'n2'), term: hasRestarted ? 1 : starts.length };
+      },
+    };
+    const starts: string[] = [];
+    let lastId = 0;
+    const request = { nemeses: [`kill:data=${data}:nodes=n2:at=3:for=1`], timeLimitMs: 12_000, rate: 5 };
+    const { results } = await simulateRun(specWith(system, { ...request, finalRestart: 'none' }), { system });
+    expect([starts.length, results.anomalies.some(({ nodes }) => nodes?.includes('n2'))]).toEqual([4, isBlamed]);
+  });
+
+  it.each([
     ['ok-plain', []],
     ['bad-cursor', [{ kind: 'not-converged', nodes: ['n3'] }]],
   ])('tells whether the empty node gets old data: %s', async (style, anomalies) => {
