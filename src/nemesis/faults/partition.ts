@@ -222,7 +222,7 @@ function createFault({ shape, groups, isBetween, port }: Partition, cluster: Clu
 
   return {
     description: description + onPort(port),
-    title: title + onPort(port),
+    title: port === undefined ? title : `on port ${port}, ${title}`,
     verb: isolatesOne && port === undefined ? 'isolate' : undefined,
     effects: [{ kind: 'cut', links, shape, port }],
     ...reach,
