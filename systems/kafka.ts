@@ -1,26 +1,42 @@
-import { type ClusterInfo, defineSystem, NotLeader, Refused } from 'raft-chaos';
+import { type ClusterInfo, defineSystem, type GroupedStatus, NotLeader, Refused, type TestedNode } from 'raft-chaos';
 import { Broker } from './kafka/broker.ts';
+import { brokerConfig, brokerPort, controllerConfig, controllerPort, idOf, replicaCount } from './kafka/config.ts';
 import { Connections } from './kafka/connections.ts';
 import { Consumer } from './kafka/consumer.ts';
 import { configFile, kafkaImage, startScript } from './kafka/image.ts';
 import { Transactions } from './kafka/transactions.ts';
 
-/** The workload's first key. Faults that aim at the leader hit the leader of this topic. */
-const firstTopic = 'k1';
+/** The keys that the workload has by default. The topic of any other is created when it is used. */
+const firstTopics = ['k1', 'k2', 'k3', 'k4'];
 
-/** Brokers are numbered from 1. */
-const idOf = (name: string, { nodes }: ClusterInfo): number => nodes.findIndex((node) => node.name === name) + 1;
 const nameOf = (id: number, { nodes }: ClusterInfo): string | null => nodes[id - 1]?.name ?? null;
-
-const replicaCount = ({ nodes, options }: ClusterInfo): number => (options['replicas'] === '2' ? 2 : nodes.length);
 
 /** The brokers of a topic whose preferred leader is `id`. */
 const replicasFrom = (id: number, cluster: ClusterInfo): number[] =>
   Array.from({ length: replicaCount(cluster) }, (_, index) => ((id - 1 + index) % cluster.nodes.length) + 1);
 
+/** Topics with consecutive names start with different leaders. */
+function firstReplicasOf(topic: string, cluster: ClusterInfo): number[] {
+  return replicasFrom(1 + Buffer.from(topic).reduce((sum, byte) => sum + byte, 0), cluster);
+}
+
+/** Each partition of which the broker has a replica is a group, and is named after its topic. */
+async function status(node: TestedNode, cluster: ClusterInfo): Promise<GroupedStatus> {
+  const partitions = [...(await Broker.with(node, (broker) => broker.partitions()))];
+  const own = partitions.filter(([, { replicaNodes }]) => replicaNodes.includes(idOf(node.name, cluster)));
+  const groups = own.map(([topic, { leaderId, leaderEpoch: term, isInternal }]) => {
+    const leader = nameOf(leaderId, cluster);
+    // The leader of an internal topic coordinates the consumer groups or transactions of all keys.
+    const holds = (key: string) => isInternal || key === topic;
+    return [topic, { isLeader: leader === node.name, leader, term, holds }] as const;
+  });
+  return { groups: Object.fromEntries(groups) };
+}
+
 /**
- * Apache Kafka with KRaft, from Maven Central. Every node is a broker and a controller, and each
- * key is a topic with one partition. Consumers fetch from their node's replica, so replicas that
+ * Apache Kafka with KRaft, from Maven Central. The nodes are brokers, and three controllers run
+ * beside them. Each key is a partition with its own leader. It has a topic to itself, so that a
+ * consumer can subscribe to any keys. Consumers fetch from their node's replica, so replicas that
  * differ are noticed. Kafka does not sync its logs, so it is not expected to survive power cuts.
  *
  * Of two replicas, one may be the only one in sync. If that fails, the topic is unavailable, or an
@@ -28,8 +44,7 @@ const replicasFrom = (id: number, cluster: ClusterInfo): number[] =>
  *
  * It needs Maven and `npm install @platformatic/kafka@2.20.0`. Transactions and groups use the
  * protocols of Kafka 4.0 and later. The older ones, retries of sends, replacements and upgrades are
- * not tested, and no fault aims at the controller or a coordinator. A group's committed offsets and
- * exactly-once processing are not checked.
+ * not tested. A group's committed offsets and exactly-once processing are not checked.
  */
 export default defineSystem({
   name: 'kafka',
@@ -52,58 +67,35 @@ export default defineSystem({
   }),
   image: ({ version }) => kafkaImage(version),
   command: () => ['sh', '-c', startScript],
-  files: ({ name, host }, cluster) => ({
-    [configFile]: `process.roles=broker,controller
-node.id=${idOf(name, cluster)}
-controller.quorum.voters=${cluster.nodes.map((node) => `${idOf(node.name, cluster)}@${node.host}:9093`).join(',')}
-controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://${host}:9092,CONTROLLER://${host}:9093
-metadata.log.dir=/data/metadata
-log.dirs=${cluster.options.disks === '2' ? '/data/a,/data/b' : '/data/a'}
-min.insync.replicas=${Math.ceil(replicaCount(cluster) / 2)}
-unclean.leader.election.enable=${cluster.options.unclean}
-offsets.topic.num.partitions=1
-offsets.topic.replication.factor=${replicaCount(cluster)}
-transaction.state.log.num.partitions=1
-transaction.state.log.replication.factor=${replicaCount(cluster)}
-transaction.state.log.min.isr=${Math.ceil(replicaCount(cluster) / 2)}
-
-# By default, failures are detected after 9 to 45 seconds, which outlasts the faults of a run.
-broker.heartbeat.interval.ms=500
-broker.session.timeout.ms=2500
-replica.lag.time.max.ms=3000
-replica.socket.timeout.ms=3000
-controller.socket.timeout.ms=3000
-request.timeout.ms=3000
-socket.connection.setup.timeout.ms=2000
-socket.connection.setup.timeout.max.ms=2000
-group.consumer.heartbeat.interval.ms=500
-group.consumer.min.heartbeat.interval.ms=500
-group.consumer.session.timeout.ms=2500
-group.consumer.min.session.timeout.ms=2500
-transaction.abort.timed.out.transaction.cleanup.interval.ms=500
-
-# Segments roll within a run, and buffers fit a small heap.
-log.roll.ms=10000
-log.index.size.max.bytes=65536
-log.cleaner.dedupe.buffer.size=2097152
-
-# Controllers take snapshots, and once a minute delete the log that a lagging one would need.
-metadata.log.max.snapshot.interval.ms=5000
-metadata.log.segment.ms=5000
-metadata.max.retention.bytes=1
-`,
-  }),
-  port: 9092,
+  files: (node, cluster) => ({ [configFile]: brokerConfig(node, cluster) }),
+  port: brokerPort,
   nodes: 3,
   keepFiles: /\.log$|checkpoint$/,
+  dependencies: {
+    controller: {
+      image: ({ version }) => kafkaImage(version!),
+      instances: 3,
+      command: () => ['sh', '-c', startScript],
+      files: (node, cluster) => ({ [configFile]: controllerConfig(node, cluster) }),
+      port: controllerPort,
+      keepFiles: /\.log$|checkpoint$/,
+      ready: { nodeTimeoutMs: 120_000 },
+      status: async (node) => {
+        const quorum = await Broker.with(node, (controller) => controller.quorum());
+        return quorum === null ? { isLeader: false } : { isLeader: true, term: quorum.leaderEpoch };
+      },
+      survives: ['kill', 'pause'],
+    },
+  },
   failoverMs: 30_000,
   convergenceMs: 30_000,
   ready: {
     nodeTimeoutMs: 120_000,
     cluster: ([node], cluster) =>
       Broker.with(node!, async (broker) => {
-        await broker.createTopic(firstTopic, replicasFrom(1, cluster));
+        for (const topic of firstTopics) {
+          await broker.createTopic(topic, firstReplicasOf(topic, cluster));
+        }
         if (cluster.options.groups === 'true') {
           await broker.coordinatorId('GROUP', 'any');
         }
@@ -112,29 +104,26 @@ metadata.max.retention.bytes=1
         }
       }),
   },
-  status: async (node, cluster) => {
-    const partitions = await Broker.with(node, (broker) => broker.partitions());
-    const { leaderId = -1, leaderEpoch = 0 } = partitions.get(firstTopic) ?? {};
-    const leader = nameOf(leaderId, cluster);
-    return { isLeader: leader === node.name, leader, term: leaderEpoch };
-  },
+  status,
   version: async (_, { options }) => options.version,
   actions: {
-    transferLeadership: (leader, to, cluster) =>
-      Broker.with(leader, (broker) => broker.reassign(() => replicasFrom(idOf(to.name, cluster), cluster))),
+    transferLeadership: (leader, to, cluster, topic) =>
+      Broker.with(leader, (broker) => broker.reassign([[topic, replicasFrom(idOf(to.name, cluster), cluster)]])),
     rebalance: (node, cluster) =>
       Broker.with(node, async (broker) => {
         if (cluster.options.disks === '2') {
           await broker.moveReplicas();
         }
-        await broker.reassign((topic) => replicasFrom(idOf(node.name, cluster) + topic, cluster));
+        const topics = [...(await broker.partitions()).keys()].sort();
+        const first = idOf(node.name, cluster);
+        await broker.reassign(topics.map((topic, index) => [topic, replicasFrom(first + index, cluster)]));
       }),
   },
   clients: {
     log: async (node, cluster) => {
       const { acks, isolation } = cluster.options;
       const connections = new Connections(idOf(node.name, cluster), async (id) =>
-        Broker.connect(await node.mappedAddress(9092, nameOf(id, cluster)!)),
+        Broker.connect(await node.mappedAddress(brokerPort, nameOf(id, cluster)!)),
       );
       const transactions = new Transactions(connections);
       const consumer = new Consumer(
@@ -149,7 +138,7 @@ metadata.max.retention.bytes=1
           const broker = await connections.broker();
           const partition = (await broker.partitions()).get(topic);
           if (partition === undefined) {
-            await broker.createTopic(topic, replicasFrom(1, cluster));
+            await broker.createTopic(topic, firstReplicasOf(topic, cluster));
             throw new Refused(`the topic ${topic} is being created`, 'new-topic');
           }
           // A transaction spans leaders, so it cannot move to the client of another node.

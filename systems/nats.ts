@@ -1,7 +1,11 @@
-import { defineSystem, type TestedNode } from 'raft-chaos';
+import { defineSystem, type GroupStatus, type TestedNode } from 'raft-chaos';
 import { open, requestOnce } from './nats/connection.ts';
 
+/** Only a user of the system account may manage the meta group. Other clients need no login. */
+const operator = { user: 'operator', pass: 'operator' };
+
 interface JetStreamInfo {
+  readonly meta_cluster?: { readonly leader?: string };
   readonly account_details?: readonly { readonly stream_detail?: readonly Replica[] }[];
 }
 
@@ -15,8 +19,19 @@ async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
   return (await (await fetch(`http://${host}:${port}/${path}`, { signal: AbortSignal.timeout(2000) })).json()) as Body;
 }
 
+function statusOf(replica: Replica | undefined, node: TestedNode): GroupStatus {
+  if (replica === undefined) {
+    return { isLeader: false };
+  }
+  // NATS has no hash of a stream, but its size shows most messages that a replica lacks.
+  const { last_seq: index, messages, bytes } = replica.state;
+  const applied = { index, digest: `${messages} messages, ${bytes} bytes` };
+  return { isLeader: replica.cluster?.leader === node.name, applied };
+}
+
 /**
- * A file-backed NATS JetStream stream, replicated to all nodes.
+ * A file-backed NATS JetStream stream, replicated to all nodes. It has two Raft groups: `chaos` is
+ * that of the stream, and `meta` decides which streams exist, and where.
  *
  * A log is a subject, and its offsets are the stream's sequence numbers. Any replica may serve a
  * poll, so replicas that differ are noticed. Each element of a set is a message with its own
@@ -34,6 +49,7 @@ export default defineSystem({
   files: ({ name }, { nodes, options }) => ({
     '/etc/nats.conf': `server_name: ${name}
 http_port: 8222
+accounts { $SYS { users: [{ user: "${operator.user}", password: "${operator.pass}" }] } }
 jetstream { store_dir: /data, sync_interval: "${options.sync}" }
 cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://${host}:6222"`).join(', ')}] }
 `,
@@ -56,21 +72,21 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
       }),
   },
   status: async (node) => {
-    const { account_details: accounts } = await monitor<JetStreamInfo>(node, 'jsz?accounts=true&streams=true');
-    const replica = accounts?.flatMap((account) => account.stream_detail ?? [])[0];
-    if (replica === undefined) {
-      return { isLeader: false };
-    }
-    // NATS has no hash of a stream, but its size shows most messages that a replica lacks.
-    const { last_seq: index, messages, bytes } = replica.state;
-    const applied = { index, digest: `${messages} messages, ${bytes} bytes` };
-    return { isLeader: replica.cluster?.leader === node.name, applied };
+    const info = await monitor<JetStreamInfo>(node, 'jsz?accounts=true&streams=true');
+    const replica = info.account_details?.flatMap((account) => account.stream_detail ?? [])[0];
+    // The stream serves its clients without the meta group.
+    const meta = { isLeader: info.meta_cluster?.leader === node.name, holds: () => false };
+    return { groups: { chaos: statusOf(replica, node), meta } };
   },
   version: async (node) => (await monitor<{ version: string }>(node, 'varz')).version,
   actions: {
     // Versions before 2.11 cannot choose the successor.
-    transferLeadership: (leader, to) =>
-      requestOnce(leader, '$JS.API.STREAM.LEADER.STEPDOWN.chaos', { placement: { preferred: to.name } }),
+    transferLeadership: (leader, to, _, group) => {
+      const request = { placement: { preferred: to.name } };
+      return group === 'meta'
+        ? requestOnce(leader, '$JS.API.META.LEADER.STEPDOWN', request, operator)
+        : requestOnce(leader, '$JS.API.STREAM.LEADER.STEPDOWN.chaos', request);
+    },
   },
   clients: {
     log: async (node) => {

@@ -1,4 +1,4 @@
-// Requests to one broker. They use the protocol layer of @platformatic/kafka, because its
+// Requests to one broker or controller. They use the protocol layer of @platformatic/kafka, because its
 // producers and consumers choose their brokers, and retry. Every topic has one partition.
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -101,7 +101,17 @@ export class Broker {
   async partitions() {
     const request = apis.metadataV12.api.async(this.#connection, null);
     const { topics } = await responseOf(request, ['LEADER_NOT_AVAILABLE']);
-    return new Map(topics.map(({ name, topicId, partitions }) => [name!, { ...partitions[0]!, topicId }]));
+    return new Map(
+      topics.map(({ name, topicId, isInternal, partitions }) => [name!, { ...partitions[0]!, topicId, isInternal }]),
+    );
+  }
+
+  /** Asks a controller. Only the leader of the metadata log describes it, and others return null. */
+  async quorum(): Promise<{ readonly leaderEpoch: number } | null> {
+    const log = { topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] };
+    const request = apis.describeQuorumV0.api.async(this.#connection, [log]);
+    const partition = (await responseOf(request, ['NOT_LEADER_OR_FOLLOWER'])).topics[0]!.partitions[0]!;
+    return partition.errorCode === 0 ? partition : null;
   }
 
   async createTopic(name: string, brokerIds: number[]): Promise<void> {
@@ -134,13 +144,9 @@ export class Broker {
     return responses.map(({ topicId, partitions }) => ({ topic: topicId, ...visibleRecords(partitions[0]!) }));
   }
 
-  /** Sets the replicas of each topic, and makes the first one its leader. */
-  async reassign(replicasOf: (topicIndex: number) => number[]): Promise<void> {
-    const names = [...(await this.partitions()).keys()].sort();
-    const topics = names.map((name, index) => ({
-      name,
-      partitions: [{ partitionIndex: 0, replicas: replicasOf(index) }],
-    }));
+  /** Sets the replicas of these topics, and makes the first of each its leader. */
+  async reassign(replicasByTopic: readonly (readonly [topic: string, replicas: number[]])[]): Promise<void> {
+    const topics = replicasByTopic.map(([name, replicas]) => ({ name, partitions: [{ partitionIndex: 0, replicas }] }));
     await responseOf(apis.alterPartitionReassignmentsV0.api.async(this.#connection, timeoutMs, true, topics));
 
     const errorCode = (await electPreferredLeaders.async(this.#connection)).find((code) => code !== 0);

@@ -19,11 +19,16 @@ interface Reply {
   readonly body: string;
 }
 
+interface Login {
+  readonly user: string;
+  readonly pass: string;
+}
+
 const endOfBatch = /^(204|404)/;
 
 /** Opens a connection for one request at a time. */
-export async function open(node: TestedNode) {
-  const { publish, nextReply, close } = await openInbox(node);
+export async function open(node: TestedNode, login?: Login) {
+  const { publish, nextReply, close } = await openInbox(node, login);
 
   const request = async (subject: string, payload: unknown): Promise<ApiResponse> => {
     publish(subject, payload);
@@ -68,8 +73,13 @@ export async function open(node: TestedNode) {
 }
 
 /** Sends a request with a timeout, because servers without a leader may never respond. */
-export async function requestOnce(node: TestedNode, subject: string, payload: object): Promise<ApiResponse> {
-  const { request, close } = await open(node);
+export async function requestOnce(
+  node: TestedNode,
+  subject: string,
+  payload: object,
+  login?: Login,
+): Promise<ApiResponse> {
+  const { request, close } = await open(node, login);
   const timer = setTimeout(close, 4000);
   return request(subject, payload).finally(() => {
     clearTimeout(timer);
@@ -78,7 +88,7 @@ export async function requestOnce(node: TestedNode, subject: string, payload: ob
 }
 
 /** Opens a connection that receives only the replies to the latest message that it published. */
-async function openInbox({ host, port }: TestedNode) {
+async function openInbox({ host, port }: TestedNode, login: Login | undefined) {
   const socket = connect({ host, port, noDelay: true });
   await once(socket, 'connect');
   const reader = createInterface({ input: socket, crlfDelay: Infinity });
@@ -95,7 +105,8 @@ async function openInbox({ host, port }: TestedNode) {
 
   const inbox = `inbox.${crypto.randomUUID()}`;
   let requests = 0;
-  socket.write(`CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB ${inbox}.* 1\r\n`);
+  const options = { verbose: false, headers: true, no_responders: true, ...login };
+  socket.write(`CONNECT ${JSON.stringify(options)}\r\nSUB ${inbox}.* 1\r\n`);
   const publish = (subject: string, payload: unknown): void => {
     const text = JSON.stringify(payload);
     socket.write(`PUB ${subject} ${inbox}.${++requests} ${text.length}\r\n${text}\r\n`);
