@@ -84,6 +84,7 @@ export default defineSystem({
         const quorum = await Broker.with(node, (controller) => controller.quorum());
         return quorum === null ? { isLeader: false } : { isLeader: true, term: quorum.leaderEpoch };
       },
+      isRaft: true,
       survives: ['kill', 'pause'],
     },
   },

@@ -60,6 +60,7 @@ export default defineSystem({
       port: 2379,
       keepFiles: /^$/,
       status: etcdStatus,
+      isRaft: true,
       survives: ['kill', 'pause'],
     },
   },
