@@ -74,9 +74,8 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
   status: async (node) => {
     const info = await monitor<JetStreamInfo>(node, 'jsz?accounts=true&streams=true');
     const replica = info.account_details?.flatMap((account) => account.stream_detail ?? [])[0];
-    // The stream serves its clients without the meta group.
-    const meta = { isLeader: info.meta_cluster?.leader === node.name, holds: () => false };
-    return { groups: { chaos: statusOf(replica, node), meta } };
+    const chaos = { ...statusOf(replica, node), holds: () => true };
+    return { groups: { chaos, meta: { isLeader: info.meta_cluster?.leader === node.name } } };
   },
   version: async (node) => (await monitor<{ version: string }>(node, 'varz')).version,
   actions: {
