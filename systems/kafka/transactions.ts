@@ -45,8 +45,14 @@ const endTxnV5 = kafka.createAPI<apis.endTxnV4.EndTxnRequest, Producer>(
   26,
   5,
   apis.endTxnV4.createRequest,
-  (correlationId, key, version, reader) => {
-    apis.endTxnV4.parseResponse(correlationId, key, version, reader);
-    return { producerId: reader.readInt64(), producerEpoch: reader.readInt16() };
-  },
+  parseEndTxn,
 );
+
+/** The parser of version 4 is of no use: it takes the first byte of the id for tagged fields. */
+export function parseEndTxn(_correlationId: number, key: number, version: number, reader: kafka.Reader): Producer {
+  const response = { throttleTimeMs: reader.readInt32(), errorCode: reader.readInt16() };
+  if (response.errorCode !== 0) {
+    throw new kafka.ResponseError(key, version, { '/': [response.errorCode, null] }, response);
+  }
+  return { producerId: reader.readInt64(), producerEpoch: reader.readInt16() };
+}

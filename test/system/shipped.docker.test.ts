@@ -31,13 +31,21 @@ function resultsWithout(machine: string, seconds: number, system: string) {
 }
 
 describe.runIf(await needsDocker())('a shipped system with groups', () => {
-  it.runIf(needsProgram('micromamba', '--version'))('owes the service of a Valkey shard without its primary', async () => {
-    const broken = await resultsWithout('n2', 25, 'valkey-cluster --option failover=no');
-    expect(broken.checkers.progress.anomalies).toMatchObject([{ kind: 'no-progress', details: { group: 'shard-2' } }]);
+  it.runIf(needsProgram('micromamba', '--version'))(
+    'owes the service of a Valkey shard without its primary',
+    async () => {
+      const broken = await resultsWithout('n2', 25, 'valkey-cluster --option failover=no');
+      expect(broken.checkers.progress.anomalies).toMatchObject([
+        { kind: 'no-progress', details: { group: 'shard-2' } },
+      ]);
 
-    const correct = await resultsWithout('n2', 25, 'valkey-cluster');
-    expect(correct).toMatchObject({ valid: true, checkers: { progress: { stats: { healthyWindowsUnderFault: 1 } } } });
-  });
+      const correct = await resultsWithout('n2', 25, 'valkey-cluster');
+      expect(correct).toMatchObject({
+        valid: true,
+        checkers: { progress: { stats: { healthyWindowsUnderFault: 1 } } },
+      });
+    },
+  );
 
   it('owes the service of Patroni without one member of etcd', async () => {
     const broken = await resultsWithout('etcd-1', 45, 'patroni --option endpoints=first');
