@@ -110,6 +110,13 @@ describe('the scenario standard', () => {
     expect(tests[1]!.startTime - tests[0]!.stopTime!).toBeLessThan(5e9);
   });
 
+  it("does not take a coordinator's election for one of the nodes", async () => {
+    const request = { nemeses: ['kill:group=quorum'], timeLimitMs: 4000 };
+    const { results, operations } = await runGrouped({ nodes: 3, claims: ['kill'] }, request);
+    expect(eventsOf(operations, 'episode')[0]!.value.failoversMs).toHaveLength(1);
+    expect(results.hardCases![0]!.outcome).toContain('no election was seen');
+  });
+
   it('hits leaders that have no successor, and names those that it had no time for', async () => {
     const groups = Object.fromEntries(Array.from({ length: 12 }, (_, index) => [`s${index + 10}`, `n${index + 1}`]));
     const { results } = await runGrouped({ nodes: 12, groups }, { nemeses: ['kill'], timeLimitMs: 4000 });
@@ -117,6 +124,7 @@ describe('the scenario standard', () => {
     expect(faults.length).toBeGreaterThan(1);
     expect(faults.filter(hitsLeader).map(({ group }) => group)).toEqual(Object.keys(groups).slice(0, faults.length));
     expect(JSON.stringify(warnings)).toMatch(new RegExp(`leaders of s${faults.length + 10}, .* never killed`));
+    expect(results.hardCases![0]!.outcome).toBe('no group has three members');
   });
 });
 

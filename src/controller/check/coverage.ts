@@ -90,10 +90,16 @@ export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], 
   const isPlanned = ['in-turn', 'hard-cases'].includes(spec.source) && spec.plannedEpisodes === undefined;
   const hasReplicas = spec.system.kind === 'replicated' && spec.nodes.length > 2;
   const planned = new Set(isPlanned && hasReplicas ? plannedCases(spec.nemeses).map(({ hardCase }) => hardCase) : []);
+  const groups = eventsOf(history, 'group').map(({ value }) => value);
+  const shards = groups.filter(({ isCoordinator }) => !isCoordinator);
+  // Hard cases are not played in a coordinator, so its elections do not count.
+  const coordinators = groups.filter(({ isCoordinator }) => isCoordinator).map(({ name }) => name);
   const hasElections =
-    spec.system.timing !== null || eventsOf(history, 'episode').some(({ value }) => value.failoversMs.length > 0);
-  const shards = eventsOf(history, 'group').filter(({ value }) => !value.isCoordinator);
-  const areSmall = shards.length > 0 && shards.every(({ value }) => value.members.length < 3);
+    spec.system.timing !== null ||
+    eventsOf(history, 'episode').some(
+      ({ value: { failoversMs, group = '' } }) => failoversMs.length > 0 && !coordinators.includes(group),
+    );
+  const areSmall = shards.length > 0 && shards.every(({ members }) => members.length < 3);
   const reason = hasElections ? 'the faults ended first' : 'no election was seen after the loss of a node';
   const outcome = areSmall ? 'no group has three members' : reason;
   const unplayed = [...planned]
