@@ -245,6 +245,7 @@ describe('faults', () => {
     ['the settings of a simulation or a model', /\/(sim-cluster|model-scope)/, ['network', 'disk']],
     ['an application of the built-in node', /^node\/(random-options|program\/settings)/, ['disk']],
     ['the ports of the Raft library', /^raft\//, ['clock', 'disk', 'network']],
+    ['a method of `process`', /\/isolate-process/, ['disconnect']],
     ['an event of HTTP', /\/modules\/http/, ['upgrade']],
   ];
 

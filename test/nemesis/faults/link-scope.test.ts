@@ -4,6 +4,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import type { Cluster } from '../../../src/cluster/cluster.ts';
 import { createSimulation, simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
+import { sidesChooser } from '../../../src/nemesis/faults/link-scope.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../../src/nemesis/spec.ts';
 import { specOf } from '../../support/spec.ts';
 
@@ -61,16 +62,15 @@ it.each([
   expect(fault.effects).toEqual([{ ...effect, links, port: 7000 }]);
 });
 
-it('follows the members of a group, and keeps the last ones once it has vanished', async () => {
-  const groups = { all: [{ name: 'east', members: ['n1'] }], isSharded: true, keepQuorumsWithout: () => true };
+it('follows the members of a group, and keeps the last ones once it has vanished', () => {
+  const groups = { all: [{ name: 'east', members: ['n1'] }] };
   const cluster: Cluster = Object.create(clusters.raft, { groups: { value: groups } });
-  const nemesis = nemesisOf('partition:between=east:and=n5', cluster);
-  const nextSide = async () => (await nemesis.choose(cluster)).fault.description;
-  expect(await nextSide()).toBe('n1 | n5');
+  const chooseSides = sidesChooser({ between: 'east', and: 'n5' }, 'partition')!;
+  expect(chooseSides(cluster)).toEqual([['n1'], ['n5']]);
   groups.all = [{ name: 'east', members: ['n2', 'n3'] }];
-  expect(await nextSide()).toBe('n2 n3 | n5');
+  expect(chooseSides(cluster)).toEqual([['n2', 'n3'], ['n5']]);
   groups.all = [];
-  expect(await nextSide()).toBe('n2 n3 | n5');
+  expect(chooseSides(cluster)).toEqual([['n2', 'n3'], ['n5']]);
 });
 
 it.each([
