@@ -32,7 +32,8 @@ export const roleTimeoutMs = 1000;
 export function describeRole({ role, group, term, commitIndex }: NodeRole): string {
   const inTerm = term === null ? '' : ` in term ${term}`;
   const committed = commitIndex == null ? '' : `, with commit index ${commitIndex}`;
-  return `${role}${groupSuffix('of', group)}${inTerm}${committed}`;
+  // A node that does not respond is silent in all of its groups.
+  return `${role}${role === 'silent' ? '' : groupSuffix('of', group)}${inTerm}${committed}`;
 }
 
 /** Returns the network connections that the nodes were seen to open. */

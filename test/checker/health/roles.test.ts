@@ -1,7 +1,7 @@
 // The readers of roles keep groups apart. Here n1 leads `a` and n2 leads `b`, both in term 1.
 
 import { expect, it } from 'vitest';
-import { coverageWarnings, notTried } from '../../../src/checker/health/fault-coverage.ts';
+import { coverageWarnings, describeRole, notTried } from '../../../src/checker/health/fault-coverage.ts';
 import { groupFinder } from '../../../src/checker/health/roles.ts';
 import { twoLeaderWarnings } from '../../../src/checker/health/two-leaders.ts';
 import type { NodeRole } from '../../../src/history/event-values.ts';
@@ -24,6 +24,11 @@ const calm = [
   role(0, 'leaderless', 'n3', 'follower'),
 ];
 const end: Operation = { index: 0, time: 20e9, type: 'ok', process: 0, f: 'read' };
+
+it('names the group of a role, but not of a silence', () => {
+  const described = (role: NodeRole['role']) => describeRole({ node: 'n1', group: 'a', role, term: null });
+  expect([described('leader'), described('silent')]).toEqual(['leader of a', 'silent']);
+});
 
 it('warns of two leaders only within a group', () => {
   expect(twoLeaderWarnings([...calm, end])).toEqual([]);
