@@ -28,12 +28,16 @@ export interface GroupSummary {
 }
 
 /**
- * Returns the groups, the most affected first: those in a finding, then by the number of changes
- * of leader, and then by the number of faults.
+ * Returns the groups, the most affected first: in the order of the findings, then by the number of
+ * changes of leader, and then by the number of faults.
  */
 export function summarizeGroups({ operations, results }: AnalyzedHistory, timeline: Timeline): GroupSummary[] {
   const roles = rolesByGroup(operations);
-  const inFindings = new Set(results.anomalies.flatMap(groupFinder(operations)));
+  const anomalies = results.findings.flatMap((finding) =>
+    finding.anomalies.flatMap((at) => results.anomalies[at] ?? []),
+  );
+  const inFindings = [...new Set(anomalies.flatMap(groupFinder(operations)))];
+  const rankOf = ({ name, isInFinding }: GroupSummary) => (isInFinding ? inFindings.indexOf(name) : inFindings.length);
   const faults = timeline.bands.map((band) => ({ band, nodes: affectedNodes(band.fault) }));
 
   const groups = [...Map.groupBy(eventsOf(operations, 'group'), ({ value }) => value.name)].map(([name, events]) => {
@@ -55,15 +59,12 @@ export function summarizeGroups({ operations, results }: AnalyzedHistory, timeli
       members: [...new Set(periods.flatMap(({ members }) => members))].sort(byName),
       leaderships,
       changes: takeovers(leaderships).length,
-      isInFinding: inFindings.has(name),
+      isInFinding: inFindings.includes(name),
       bands: hits.map(({ band }) => band),
     };
   });
   return groups.sort(
     (a, b) =>
-      Number(b.isInFinding) - Number(a.isInFinding) ||
-      b.changes - a.changes ||
-      b.bands.length - a.bands.length ||
-      byName(a.name, b.name),
+      rankOf(a) - rankOf(b) || b.changes - a.changes || b.bands.length - a.bands.length || byName(a.name, b.name),
   );
 }

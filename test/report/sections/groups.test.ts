@@ -21,6 +21,15 @@ it('draws the groups in a finding first, then those whose leader changed, and li
   expect(new Set(captured(page, /<td class="wide"><b><bdi>(.*?)</g)).size).toBe(100);
 });
 
+it('puts the group of the first anomaly before that of a later one', () => {
+  const anomalies = input.results.anomalies.map((each, at) => ({
+    ...each,
+    details: { group: at === 0 ? 'shard-7' : 'shard-99' },
+  }));
+  const groups = summarizeGroups({ ...input, results: { ...input.results, anomalies } }, buildTimeline(input));
+  expect(groups.filter(({ isInFinding }) => isInFinding).map(({ name }) => name)).toEqual(['shard-7', 'shard-99']);
+});
+
 it('puts a group that a fault hit before one that none did', () => {
   const effects = [{ kind: 'paused', nodes: ['n5'] }] as const;
   const run = shardedRun(shardNames(5));
