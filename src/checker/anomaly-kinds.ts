@@ -446,7 +446,7 @@ export function anomalyKind(kind: string): RankedKind {
 }
 
 /** A family's name stands for its kinds in signatures. */
-const families: ReadonlySet<string | undefined> = new Set(table.values().map(({ family }) => family));
+const families: ReadonlySet<string | undefined> = new Set(Array.from(table.values(), ({ family }) => family));
 
 /** Sets a user's name apart from a built-in one that is spelled the same. */
 export function asUserDefined(name: string): string {
