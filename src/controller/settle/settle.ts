@@ -127,7 +127,7 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
     }
     const excuse = onGaps?.() ?? reasonToStop(run, poll);
     if (excuse !== undefined) {
-      return { excuse, ...poll };
+      return excused(poll, excuse);
     }
 
     if (poll.progress !== undefined && poll.progress > maxProgress) {
@@ -137,14 +137,14 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
       deadline = machine.deadline(timeoutMs);
     } else if (isLate) {
       const hadItsTime = poll.evidence === 'certain' || usableMs() - progressedAtMs >= minUsableShare * timeoutMs;
-      return hadItsTime ? poll : { excuse: 'overloaded', ...poll };
+      return hadItsTime ? poll : excused(poll, 'overloaded');
     }
     // Slow polls alone can also use up the time, so this excuse needs real progress.
     if (hasProgressed && overallDeadline.isExpired()) {
-      return { excuse: 'progressing', doubt: condition.doubtIfSlow, ...poll };
+      return excused(poll, 'progressing', condition.doubtIfSlow);
     }
     if (isLastForDecided) {
-      return { excuse: 'interrupted', ...poll };
+      return excused(poll, 'interrupted');
     }
 
     if (poll.awaited !== undefined) {
@@ -155,6 +155,11 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
     const pauseMs = Math.min(maxPauseMsAfter(waitedMs), Math.max(1, Math.ceil(waitedMs / 4)));
     await (condition.pause?.(waitedMs) ?? sleep(cluster.clock, pauseMs));
   }
+}
+
+/** The poll's own excuse and doubt come first, but it may have set them to undefined. */
+function excused(poll: Poll, excuse: Excuse, doubt?: string): Poll {
+  return { ...poll, excuse: poll.excuse ?? excuse, doubt: poll.doubt ?? doubt };
 }
 
 function reasonToStop({ interrupt, crashes }: Run, { evidence }: Poll): Excuse | undefined {

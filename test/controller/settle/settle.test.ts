@@ -82,3 +82,10 @@ it('records an interim wait only if the cluster is stuck', async () => {
   await clock.drive(settle(run, [reachesNine(() => 1)], { isInterim: true }));
   expect(checkSettled('replicas', history).valid).toBe(false);
 });
+
+it('keeps the excuse of an interrupted wait, although its poll sets none', async () => {
+  const { run, clock } = fakeRun({ interrupt: { requested: true } });
+  const poll = async () => ({ gaps: [{ sentence: 'n2 is behind.' }], excuse: undefined, doubt: undefined });
+  const result = await clock.drive(settle(run, [{ name: 'groups', check: 'replicas', timeoutMs: 30_000, poll }]));
+  expect(result).toEqual({ outcome: 'unknown', excuse: 'interrupted' });
+});
