@@ -67,6 +67,6 @@ it('gives no verdict if `holds` throws', async () => {
   const status =
     "status: async (node) => ({ groups: { a: { isLeader: node.name === 'n1', holds: (key) => key.slot() } } })";
   const { status: exitStatus, stdout, stderr } = await simulate('shards', '--nemesis none --time-limit 1', status);
-  expect(stdout + stderr).toMatch(/`holds` of the group a.*key\.slot is not a function/s);
+  expect(stdout + stderr).toMatch(/`holds` for the group a.*key\.slot is not a function/s);
   expect(exitStatus).toBe(254);
 });
