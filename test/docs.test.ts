@@ -75,7 +75,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'environment variables': [among(variables), variables],
   },
   'docs/reference/faults.md': {
-    targets: [between('`target=` with', ', or else'), targets],
+    targets: [between('`target=` with', ', and `nodes='), targets],
     shapes: [between('`shape=` with', '. '), shapes],
     times: [(page) => captured(page, /^\| `(\w+)=\d+` /gm), Object.keys(timingOptions)],
   },

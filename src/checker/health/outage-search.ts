@@ -158,7 +158,9 @@ function partOutages(search: Search, f: string, attempts: readonly Attempt[], ki
   return candidates.flatMap(({ outage, count }) => {
     // Laplace's rule of succession.
     const failureRate = (countIn(othersInVain, outage) + 1) / (countIn(others, outage) + 2);
-    return failureRate ** count <= maxChance ? outage : [];
+    // A power may round differently on another machine, and a seed must give one verdict.
+    const chance = new Array<number>(count).fill(failureRate).reduce((product, rate) => product * rate, 1);
+    return chance <= maxChance ? outage : [];
   });
 }
 
