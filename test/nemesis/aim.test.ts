@@ -124,7 +124,13 @@ describe('the scenario standard', () => {
     expect(faults.length).toBeGreaterThan(1);
     expect(faults.filter(hitsLeader).map(({ group }) => group)).toEqual(Object.keys(groups).slice(0, faults.length));
     expect(JSON.stringify(warnings)).toMatch(new RegExp(`leaders of s${faults.length + 10}, .* never killed`));
-    expect(results.hardCases![0]!.outcome).toBe('no group has three members');
+    expect(results.hardCases![0]!.outcome).toBe('no group with a leader has three members');
+  });
+
+  it('expects no hard cases of a group without a leader', async () => {
+    const layout = { nodes: 4, groups: { a: 'n1 n2', b: 'n3 n4', all: 'n1 n2 n3 n4' }, leaderless: ['all'] };
+    const { results } = await runGrouped(layout, { nemeses: ['kill'], timeLimitMs: 4000 });
+    expect(results.hardCases![0]!.outcome).toBe('no group with a leader has three members');
   });
 });
 

@@ -91,7 +91,8 @@ export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], 
   const hasReplicas = spec.system.kind === 'replicated' && spec.nodes.length > 2;
   const planned = new Set(isPlanned && hasReplicas ? plannedCases(spec.nemeses).map(({ hardCase }) => hardCase) : []);
   const groups = eventsOf(history, 'group').map(({ value }) => value);
-  const shards = groups.filter(({ isCoordinator }) => !isCoordinator);
+  const led = new Set(eventsOf(history, 'node-role').map(({ value }) => value.role === 'leader' && value.group));
+  const shards = groups.filter(({ name, isCoordinator }) => !isCoordinator && led.has(name));
   // Hard cases are not played in a coordinator, so its elections do not count.
   const coordinators = groups.filter(({ isCoordinator }) => isCoordinator).map(({ name }) => name);
   const hasElections =
@@ -101,7 +102,7 @@ export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], 
     );
   const areSmall = shards.length > 0 && shards.every(({ members }) => members.length < 3);
   const reason = hasElections ? 'the faults ended first' : 'no election was seen after the loss of a node';
-  const outcome = areSmall ? 'no group has three members' : reason;
+  const outcome = areSmall ? 'no group with a leader has three members' : reason;
   const unplayed = [...planned]
     .filter(({ name }) => !played.some((each) => each.name === name))
     .map(({ name, title }) => ({ name, title, reached: false, outcome, faults: [] }));
