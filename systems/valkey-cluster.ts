@@ -65,9 +65,6 @@ min-replicas-max-lag 2
 repl-ping-replica-period 1
 repl-timeout 5
 repl-diskless-sync-delay 0
-
-# A short run rewrites the append-only file.
-auto-aof-rewrite-min-size 16kb
 `,
   }),
   port,
@@ -160,11 +157,11 @@ async function requireHealthy(node: TestedNode, cluster: ClusterInfo): Promise<v
   }
 }
 
-/** Moves half of the widest range of slots of the node's shard to the smallest other shard. */
-async function reshard(node: TestedNode, cluster: ClusterInfo): Promise<void> {
+/** Moves half of a primary's widest range of slots to the smallest other shard. */
+async function reshard(node: TestedNode): Promise<void> {
   const peers = await peersOf(node);
-  const source = primaryIn(peers);
-  if (source === undefined || peers.some(({ isFailing }) => isFailing)) {
+  const source = selfIn(peers);
+  if (peers.some(({ isFailing }) => isFailing)) {
     throw new Error('a node is failing, so an operator would wait');
   }
   const [target] = peers
@@ -172,15 +169,14 @@ async function reshard(node: TestedNode, cluster: ClusterInfo): Promise<void> {
     .sort((a, b) => countSlots(a.slots) - countSlots(b.slots));
   const [widest] = source.slots.toSorted((a, b) => countSlots([b]) - countSlots([a]));
   if (target === undefined || widest === undefined || countSlots([widest]) < 2) {
-    throw new Refused('the shard has no slots to spare', 'declined');
+    throw new Refused(`${node.name} is a replica, or has no slots to spare`, 'declined');
   }
 
-  const address = await node.mappedAddress(port, nameOf(source, node, cluster));
   const [first, last] = [widest[0], Math.floor((widest[0] + widest[1] - 1) / 2)];
-  await request(address, 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', first, last, 'NODE', target.id);
+  await request(node, 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', first, last, 'NODE', target.id);
   for (;;) {
     // The latest job comes first.
-    const [job] = await request<Migration[]>(address, 'CLUSTER', 'GETSLOTMIGRATIONS');
+    const [job] = await request<Migration[]>(node, 'CLUSTER', 'GETSLOTMIGRATIONS');
     if (job?.state === 'success') {
       return;
     }
