@@ -76,7 +76,7 @@ export function perKey(
     keyProbes: isComposite
       ? undefined
       : {
-          unusedKeys: () => keys.unusedNames(),
+          safeKeys: () => keys.unusedNames(),
           probe: (key, node) => withKey(runFor(keys.get(key).name).probe(node), key),
         },
     completed: (invocation, completion, client) =>

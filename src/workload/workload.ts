@@ -190,8 +190,11 @@ export interface WorkloadRun {
 }
 
 export interface KeyProbes {
-  /** Yields the names of keys that no operation has used so far. It need not end. */
-  unusedKeys(): Iterable<string>;
+  /**
+   * Yields keys on which a write cannot hide the loss of an earlier one: unused keys, or those that
+   * are only appended to. It need not end.
+   */
+  safeKeys(): Iterable<string>;
   /** Like `WorkloadRun.probe`, for a used or unused key. Later final reads must cover that key. */
   probe(key: string, node: string): Invocation;
 }

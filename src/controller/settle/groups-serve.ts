@@ -63,8 +63,8 @@ function owesService({ cluster }: Run, { members, quorum }: Group): boolean {
 }
 
 /**
- * Each group with `holds` serves a write. The keys are new, because the final reads come later, and
- * a write could hide the loss of an earlier one.
+ * Each group with `holds` serves a write. The final reads come later, so it must be one that cannot
+ * hide the loss of an earlier write.
  */
 function groupsServe(run: Run): Condition {
   const { groups } = run.cluster;
@@ -73,7 +73,7 @@ function groupsServe(run: Run): Condition {
 
   const start = () => {
     const owing = groups.all.filter((group) => group.holds !== undefined && owesService(run, group));
-    const { keys, keyless } = findKeys(owing, keyProbes?.unusedKeys() ?? []);
+    const { keys, keyless } = findKeys(owing, keyProbes?.safeKeys() ?? []);
     const served = nameGroups(owing.filter((group) => !keyless.has(group)).map(({ name }) => name));
     const poll = probeKeys(run, keyProbes, keys, `${served} served a write`);
     return { poll, untested: [...keyless].map(({ name }) => name) };

@@ -14,7 +14,7 @@ import type { LogClient, PolledRecords } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
 import { LongLivedReaders } from '../long-lived-readers.ts';
-import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
+import type { IdleClient, KeyProbes, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 import { abortedCode, type MicroOp, type MicroOpResult, performMicroOp, performTransaction } from './log-micro-ops.ts';
 
 export const log: Workload<LogClient> = {
@@ -68,6 +68,7 @@ interface Consumer {
 
 class LogRun implements WorkloadRun {
   readonly next = mix([1, (client) => this.#write(client)], [1, (client) => this.#read(client)]);
+  readonly keyProbes: KeyProbes = { safeKeys: () => this.#keys, probe: (key) => this.#probe(key) };
   readonly #context: WorkloadContext;
   readonly #longLived: LongLivedReaders;
   readonly #keys: readonly string[];
@@ -143,9 +144,13 @@ class LogRun implements WorkloadRun {
 
   /** Returns an operation with which the harness tests whether the system has recovered. */
   probe(): Invocation {
+    return this.#probe();
+  }
+
+  #probe(key?: string): Invocation {
     // Probes follow faults and restarts, after which the logs must be read again from the start.
     this.#scans.clear();
-    return this.#send();
+    return this.#send(key);
   }
 
   completed({ f, value: requested }: Invocation, { type, value = requested }: Completion, client: number): void {

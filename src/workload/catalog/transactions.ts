@@ -122,7 +122,7 @@ class TransactionRun implements WorkloadRun {
   }
 
   readonly keyProbes: KeyProbes = {
-    unusedKeys: () => this.#keys.unusedNames(),
+    safeKeys: () => this.#keys.unusedNames(),
     probe: (key) => ({ f: 'txn', value: [this.#write(this.#keys.get(key))] }),
   };
 

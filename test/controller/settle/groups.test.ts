@@ -54,7 +54,7 @@ function scripted(script: Script = () => false, { groupCount = 3, system, deadKe
     return key === deadKey ? { type: 'info', error: { code: 'timeout', message: 'timed out' } } : { type: 'ok' };
   };
   const keyProbes = {
-    unusedKeys: () => names.map((name) => name.replace('g', 'k')),
+    safeKeys: () => names.map((name) => name.replace('g', 'k')),
     probe: (key: string) => ({ f: 'write', key }),
   };
 
