@@ -72,8 +72,14 @@ export default defineSystem({
     clusterTimeoutMs: 120_000,
   },
   status: async (node) => {
-    const { role, state, timeline = 0 } = await describe(node);
-    return { isLeader: state === 'running' && (role === 'primary' || role === 'master'), term: timeline };
+    const { role, state, timeline = 0, xlog } = await describe(node);
+    return {
+      isLeader: state === 'running' && (role === 'primary' || role === 'master'),
+      term: timeline,
+      // With this, the next fault waits for a former primary to be rewound. Until then, a failover
+      // would leave no standby to acknowledge commits.
+      commitIndex: xlog?.location ?? xlog?.replayed_location ?? 0,
+    };
   },
   version: async (node) => (await describe(node)).patroni.version,
   actions: {
@@ -157,9 +163,15 @@ interface Member {
   readonly state: string;
 }
 
+interface Description extends Omit<Member, 'name'> {
+  readonly timeline?: number;
+  /** The position in the write-ahead log, in bytes: a primary's, or that which a standby has applied. */
+  readonly xlog?: { readonly location?: number; readonly replayed_location?: number | null };
+  readonly patroni: { readonly version: string };
+}
+
 /** The status of the response is 503 while PostgreSQL is not running, but the body is the same. */
 async function describe(node: TestedNode) {
-  type Description = Omit<Member, 'name'> & { readonly timeline?: number; readonly patroni: { version: string } };
   return (await node.atPort(apiPort).request<Description>('GET', '/patroni')).body;
 }
 

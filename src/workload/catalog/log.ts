@@ -14,7 +14,15 @@ import type { LogClient, PolledRecords } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
 import { LongLivedReaders } from '../long-lived-readers.ts';
-import type { IdleClient, KeyProbes, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
+import type {
+  IdleClient,
+  KeyProbes,
+  Perform,
+  Subscription,
+  Workload,
+  WorkloadContext,
+  WorkloadRun,
+} from '../workload.ts';
 import { abortedCode, type MicroOp, type MicroOpResult, performMicroOp, performTransaction } from './log-micro-ops.ts';
 
 export const log: Workload<LogClient> = {
