@@ -154,6 +154,13 @@ describe('episodes', () => {
     expect(shared.results.hardCases![0]).toMatchObject({ reached: false, outcome: expect.stringContaining('holds') });
   });
 
+  it('play hard cases in the group that holds the keys, and not in one beside it', async () => {
+    const stream = { nodes: 3, groups: { data: 'n1 n2 n3', meta: 'n1 n2 n3' }, holder: 'data' };
+    const { results } = await runGrouped(stream, { nemeses: ['pause:case=deposed-leader'], timeLimitMs: 12_000, rate: 40 });
+    expect(results.hardCases![0]).toMatchObject({ reached: true });
+    expect(new Set(results.faults.map(({ group }) => group))).toEqual(new Set(['data']));
+  });
+
   it('keep the group of each fault if they are pinned', async () => {
     const request = { nemeses: ['transfer:hops=1:every=1:for=0.1'], timeLimitMs: 3000 };
     const original = await runGrouped(overlapping, request);

@@ -7,7 +7,7 @@ import { simulateRun } from '../../src/controller/simulation.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import { validateSpec } from '../../src/controller/spec/validate-spec.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
-import type { GroupStatus, NodeStatus } from '../../src/system/node-status.ts';
+import type { GroupedStatus, GroupStatus, NodeStatus } from '../../src/system/node-status.ts';
 import type { SimulatedMachine } from '../../src/system/simulated-machine.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
@@ -17,6 +17,8 @@ export interface Layout {
   readonly groups?: Record<string, string> | ((ageMs: number) => Record<string, string>);
   readonly nodes: number;
   readonly leaderless?: readonly string[];
+  /** The group that says that it holds all keys. */
+  readonly holder?: string;
   /** Adds the coordinator `quorum` with these claims. It is a worker if it `hasNoStatus`. */
   readonly claims?: readonly string[];
   readonly hasNoStatus?: true;
@@ -29,7 +31,7 @@ const port = 80;
 const heartbeatMs = 200;
 const electionMs = 500;
 
-function systemOf({ groups, nodes, leaderless = [], claims, hasNoStatus, fields }: Layout): SystemDefinition {
+function systemOf({ groups, nodes, leaderless = [], holder, claims, hasNoStatus, fields }: Layout): SystemDefinition {
   const heartbeatsNs = new Map<string, number>();
   const reigns = new Map<string, { leader: string; term: number }>();
   const sets = new Map<string, number[]>();
@@ -90,6 +92,10 @@ function systemOf({ groups, nodes, leaderless = [], claims, hasNoStatus, fields 
   };
 
   const status = (node: TestedNode) => node.get<NodeStatus>('/status');
+  const statusWithHolder = async (node: TestedNode) => {
+    const { groups: states } = await node.get<GroupedStatus>('/status');
+    return { groups: { ...states, [holder!]: { ...states[holder!], holds: () => true } } };
+  };
   const quorum = { simulate, port, instances: 3, survives: claims ?? [], ...(!hasNoStatus && { status }) };
   return {
     name: 'grouped',
@@ -97,7 +103,7 @@ function systemOf({ groups, nodes, leaderless = [], claims, hasNoStatus, fields 
     port,
     nodes,
     simulate,
-    status,
+    status: holder === undefined ? status : statusWithHolder,
     survives: ['kill', 'pause'],
     failoverMs: 2000,
     ...(claims && { dependencies: { quorum } }),

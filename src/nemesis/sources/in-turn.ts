@@ -272,11 +272,16 @@ function* hardCasePass(context: SourceContext) {
   return mayReach;
 }
 
-/** A hard case needs writes, so the groups that have lately had some are preferred. */
+/**
+ * A hard case needs writes, so the groups that have lately had some are preferred. Of those, a
+ * group with `holds` is known to have them, whereas another may keep only metadata.
+ */
 function nextCaseGroup({ cluster, turns, writes }: SourceContext, nemesis: Nemesis): Group | undefined {
   const hasWrites = (group: Group) =>
     writes.acknowledged().some((write) => group.members.includes(write.node) && mayConcern(group, write));
-  return turns.next('hard cases', preferring(nemesis.groupsIn(cluster).filter(suitsHardCases), hasWrites));
+  const written = preferring(nemesis.groupsIn(cluster).filter(suitsHardCases), hasWrites);
+  const holders = preferring(written, ({ holds }) => holds !== undefined);
+  return turns.next('hard cases', holders);
 }
 
 function wasReached({ played }: SourceContext, name: string): boolean {
