@@ -4,6 +4,7 @@
 // Clients always use the cluster, but may rarely use a part, and a replicated system may fail some
 // requests at random. So the outage of a part takes more proof:
 // - It begins with a failed attempt, and ends if the part is not tried for `maxOutageNs`.
+// - Some attempt must begin after the limit. Those that a fault caught may hang for longer.
 // - Only an attempt that needs no other such part counts against it. Any response counts for it.
 // - Chance must not explain the failures. If a tenth of the other attempts in that time fail, it
 //   takes six failures in a row. If half of them do, or there are none, it takes twenty.
@@ -27,6 +28,8 @@ const maxChance = 1e-6;
 export interface Attempt {
   readonly invocation: Operation;
   readonly isWrite: boolean;
+  /** See `OperationTraits.mayBlock`. */
+  readonly mayBlock: boolean;
   /** The distinct keys that it names. */
   readonly keys: readonly string[];
   /** The groups that held those keys when it began. Empty if it may need any group. */
@@ -120,8 +123,8 @@ function partOutages(search: Search, f: string, attempts: readonly Attempt[], ki
   const gone = window.faults.flatMap((fault) => nodesWith(fault, 'down', 'paused', 'cut'));
   const isFair = ({ invocation, hungAt }: Attempt): boolean =>
     !isFaulted(window, invocation.node) && (!isFaulted(window, hungAt) || gone.includes(hungAt!));
-  const isInVain = ({ outcome, beginNs, endNs }: Attempt): boolean =>
-    !isServed(outcome) || endNs - beginNs > maxOutageNs / electionsPerFailover;
+  const isInVain = ({ outcome, mayBlock, beginNs, endNs }: Attempt): boolean =>
+    !isServed(outcome) || (!mayBlock && endNs - beginNs > maxOutageNs / electionsPerFailover);
   const countsAgainst = (attempt: Attempt) => attempt[kind].length === 1 && isInVain(attempt) && isFair(attempt);
 
   const failuresByPart = Map.groupBy(attempts.filter(countsAgainst), (attempt) => attempt[kind][0]!);
@@ -135,7 +138,7 @@ function partOutages(search: Search, f: string, attempts: readonly Attempt[], ki
     gapsBetweenResponses(window, ofPart)
       .filter(isTooLong)
       .flatMap((gap) => triedPeriods(gap, failuresByPart.get(name)!, maxOutageNs))
-      .filter(isTooLong)
+      .filter(({ beginNs, failures }) => isTooLong({ beginNs, endNs: failures.at(-1)!.beginNs }))
       .flatMap(({ failures, ...period }) => {
         const denied = failures.filter((attempt) => isOutageEvidence(attempt, period, maxOutageNs));
         const outage = { window, f, part: { kind, name }, ...period, denied };

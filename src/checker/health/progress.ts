@@ -114,7 +114,7 @@ export function checkProgress(
   const late = findOutages(sentIn, machine, isOnlyLate);
   const doubt =
     excused(late, describeSlowness(late.map(({ f }) => f))) ??
-    excused(findOutages(sentIn, machine, mayBeLocked), 'a write at a faulted node may have left the key locked') ??
+    excused(findOutages(sentIn, machine, mayBeLocked), 'a write that a fault caught may have left the key locked') ??
     excused(findOutages(sentIn, machine), 'the leader had slow links, and Raft need not replace such a leader') ??
     excused(findOutages(sentIn), 'an overloaded host may be the cause') ??
     excused(findOutages(allIn), 'some operations were never sent, since no client was connected') ??
@@ -147,9 +147,10 @@ function groupOf(outage: Outage): string | undefined {
 }
 
 /**
- * Returns a test of whether the outage of a key may be a wait for a lock, as on a database's row.
- * It must consist of timeouts at healthy nodes. And a fault must have caught a write of that key in
- * flight at its node, after which no other write was served.
+ * Returns a test of whether the outage of a key or group may be a wait for locks, as on a
+ * database's rows. It must consist of timeouts at healthy nodes, on keys with a stuck write after
+ * which no other was served. A write is stuck if a fault caught it in flight at its node, or if it
+ * also needs a lost shard or another such key.
  */
 function orphanedLockTest(history: readonly Operation[], attempts: readonly Attempt[]): (outage: Outage) => boolean {
   const faults = indexFaults(noticedFaults(history));
@@ -166,17 +167,38 @@ function orphanedLockTest(history: readonly Operation[], attempts: readonly Atte
       return isSlow || (fault.hit?.includes(node) && beginNs <= (fault.injectedTime ?? Infinity));
     });
 
-  return ({ window, part, beginNs, denied }) => {
-    const others = denied.filter(
-      ({ error, hungAt }) => (error && error.code !== 'timeout') || isFaulted(window, hungAt),
-    );
-    if (part?.kind !== 'keys' || others.length >= minFailures) {
+  const unfinishedWrites = (key: string, timeNs: number): Attempt[] => {
+    const earlier = (writes.get(key) ?? []).filter((write) => write.beginNs <= timeNs);
+    const isDone = (write: Attempt) => isServed(write.outcome) && write.endNs <= timeNs;
+    const lastWriteNs = earlier.findLast(isDone)?.beginNs ?? 0;
+    return earlier.filter((write) => !isDone(write) && write.endNs >= lastWriteNs);
+  };
+  const mayBeLocked = (key: string, { window, beginNs }: Outage): boolean => {
+    const isStuck = (write: Attempt) =>
+      wasCaught(write) || write.groups.some((group) => window.lostShards.includes(group));
+    // The loop also visits the keys that it adds.
+    const awaited = new Set([key]);
+    for (const each of awaited) {
+      const unfinished = unfinishedWrites(each, beginNs);
+      if (unfinished.some(isStuck)) {
+        return true;
+      }
+      for (const other of unfinished.flatMap(({ keys }) => keys)) {
+        awaited.add(other);
+      }
+    }
+    return false;
+  };
+
+  return (outage) => {
+    const { window, part, denied } = outage;
+    if (part === undefined) {
       return false;
     }
-    const earlier = (writes.get(part.name) ?? []).filter((write) => write.beginNs <= beginNs);
-    const isDone = (write: Attempt) => isServed(write.outcome) && write.endNs <= beginNs;
-    const lastWriteNs = earlier.findLast(isDone)?.beginNs ?? 0;
-    return earlier.some((write) => !isDone(write) && write.endNs >= lastWriteNs && wasCaught(write));
+    const locked = new Set([...new Set(denied.flatMap(({ keys }) => keys))].filter((key) => mayBeLocked(key, outage)));
+    const isWait = ({ error, hungAt, keys }: Attempt): boolean =>
+      (!error || error.code === 'timeout') && !isFaulted(window, hungAt) && keys.some((key) => locked.has(key));
+    return denied.filter((attempt) => !isWait(attempt)).length < minFailures;
   };
 }
 
@@ -336,7 +358,8 @@ function toAttempt({ invocation, completion }: Pair, traits: TraitTable, table: 
   const isWrite = traits.isClusterWrite(invocation);
   const keys = [...new Set(traits.keysOf(invocation))];
   const groups = table.holdersOfAll(keys);
-  return { invocation, isWrite, keys, groups, beginNs, endNs, outcome, error: completion?.error, hungAt };
+  const mayBlock = traits.mayBlock(invocation);
+  return { invocation, isWrite, mayBlock, keys, groups, beginNs, endNs, outcome, error: completion?.error, hungAt };
 }
 
 function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt): boolean {

@@ -29,9 +29,13 @@ class Script {
   }
 
   /** A write of one key, or a transaction on several. */
-  call(at: number, keys: string | readonly string[], end: End, { node = 'n5', duration = 0.01 } = {}): this {
-    const what =
-      typeof keys === 'string' ? { f: 'write', key: keys } : { f: 'txn', value: keys.map((key) => ['w', key, 1]) };
+  call(
+    at: number,
+    keys: string | readonly string[],
+    end: End,
+    { node = 'n5', duration = 0.01, f = 'write' } = {},
+  ): this {
+    const what = typeof keys === 'string' ? { f, key: keys } : { f: 'txn', value: keys.map((key) => ['w', key, 1]) };
     const call = { process: this.#entries.length, node, ...what };
     this.#at(at)({ ...call, type: 'invoke' });
     this.#at(at + duration)({ ...call, ...end });
@@ -128,6 +132,28 @@ describe('without groups', () => {
     expect(addKey(served()).check()).toMatchObject({ valid: true, anomalies: [] });
   });
 
+  test.each([
+    ['is replaced', 2, true],
+    ['is still tried', 6, false],
+  ])('if a key %s while its requests hang after a fault, valid is as it must be', (_, until, valid) => {
+    const script = served();
+    for (let at = 1.05; at < until; at += 0.1) {
+      script.call(at, 'k', { ...timedOut, node: 'n1' }, { duration: 7 });
+    }
+    expect(script.check().valid).toBe(valid);
+  });
+
+  test('clients that wait for a lock and then get it are no outage', () => {
+    const script = new Script();
+    for (let at = 0; at < 20; at += 0.1) {
+      script.call(at, `free${at}`, ok, { f: 'acquire' });
+    }
+    for (let at = 2; at < 9; at++) {
+      script.call(at, 'held', ok, { f: 'acquire', duration: 10 });
+    }
+    expect(script.check().valid).toBe(true);
+  });
+
   test('a key that is only sent to a faulted node is no outage', () => {
     const script = served();
     for (let at = 2; at < 19; at += 0.1) {
@@ -151,6 +177,15 @@ describe('without groups', () => {
   ])('after a write that was in flight at %s, failures like %j make it %s', (node, end, valid) => {
     const script = served().call(0.9, 'row', timedOut, { node, duration: 1 }).load(2, 12, 'row', end);
     expect(script.check().valid).toBe(valid);
+  });
+
+  test('a transaction that waits for such a key may keep its other keys locked', () => {
+    const script = served()
+      .load(0, 20, ['live'])
+      .call(0.9, ['row'], timedOut, { node: 'n1', duration: 1 })
+      .call(1.5, ['other', 'row'], timedOut, { duration: 1 })
+      .load(2, 12, ['other'], timedOut);
+    expect(script.check().valid).toBe('unknown');
   });
 
   test('random failures are no outage, although some key has a long run of them', () => {
@@ -224,6 +259,23 @@ describe('with shards', () => {
     const script = sharded().fault(1, 20, ['n1']).fault(1, 20, ['n2']);
     expect(script.load(2, 19, 'a1', refused).check().valid).toBe(true);
     expect(script.load(2, 19, 'b1', refused).check().valid).toBe(false);
+  });
+
+  test.each([
+    [['a1'], 'unknown'],
+    [['a1', 'a2'], false],
+  ])('if a1 may be locked, timeouts of %j in its shard make valid %s', (keys, valid) => {
+    const script = sharded().fault(1, 20, ['n1']).call(0.9, 'a1', timedOut, { node: 'n1', duration: 1 });
+    expect(script.load(2, 12, (count) => keys[count % keys.length]!, timedOut).check().valid).toBe(valid);
+  });
+
+  test('a transaction with a lost shard may keep its keys in other shards locked', () => {
+    const script = sharded()
+      .load(0, 20, ['c1'])
+      .fault(1, 20, ['n1', 'n2'], noQuorum)
+      .call(1.5, ['a1', 'b1'], timedOut, { duration: 1 })
+      .load(2, 19, ['b1'], timedOut);
+    expect(script.check().valid).toBe('unknown');
   });
 
   test('every key needs a group that does not say what it holds', () => {
