@@ -21,6 +21,8 @@ export const grace = {
    * of a stall of the host, after its end.
    */
   backoffFactor: 2,
+  /** A replica that has returned with an empty disk may need this long to copy its data. */
+  refillNs: 2e9,
   /** A process fails requests while it goes down, and Docker reports its exit this much later. */
   crashNoticeNs: 10e9,
   /** A stall of the host can cause an election, in which requests fail for this long after it. */

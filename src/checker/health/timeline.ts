@@ -15,10 +15,10 @@
 import { binarySearch } from '../../base/binary-search.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import { eventsOf, type HarnessEvent, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
-import { nodesWith } from '../../history/fault-events.ts';
+import { declarationOf, nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
-import { excusingFaults, indexFaults, type Period } from './excuses.ts';
+import { excusingFaults, grace, indexFaults, type Period } from './excuses.ts';
 import { affectedNodes, GroupLayouts } from './quorums.ts';
 
 export function overlap(a: Period, b: Period): boolean {
@@ -90,7 +90,11 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
 export function owedWindows(history: readonly Operation[], minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
   const layouts = new GroupLayouts(history);
   const signs = maxStartNs > 0 && signsOfLife(history);
-  const faults = excusingFaults(history).flatMap((fault) => (signs ? withStartup(fault, signs, maxStartNs) : fault));
+  const injected = excusingFaults(history);
+  const faults = [
+    ...injected.flatMap((fault) => (signs ? withStartup(fault, signs, maxStartNs) : fault)),
+    ...refillsAfter(injected, history),
+  ];
   const byTime = indexFaults(faults);
   const { beginNs, endNs } = timeUnderLoad(history);
   // Injection lasts from `startTime` to `injectedTime`, and healing from `stopTime` to `endTime`.
@@ -116,6 +120,26 @@ export function owedWindows(history: readonly Operation[], minDurationNs: number
     return (isSettled ? layouts.owedPeriods({ beginNs: fromNs, endNs: toNs }, active) : [])
       .filter((period) => period.endNs - period.beginNs >= minDurationNs)
       .map((period) => ({ ...period, faults: active, hit: affectedNodes(active) }));
+  });
+}
+
+/**
+ * A replica with an empty disk must not vote until it has copied the data, for which it may need a
+ * quorum of the others. So if it returns during other faults, or just before, it counts as down
+ * until those have ended. Returns a synthetic fault for each such replica.
+ */
+function refillsAfter(faults: readonly FaultRecord[], history: readonly Operation[]): FaultRecord[] {
+  const byTime = indexFaults(faults);
+  return faults.flatMap((fault) => {
+    const { operations, leavesQuorum, hit = [], endTime } = fault;
+    const { target } = declarationOf(history[operations[0]!]);
+    if (target?.['data'] !== 'erase' || !leavesQuorum || endTime === undefined) {
+      return [];
+    }
+    const others = byTime.overlapping(endTime, endTime + grace.refillNs);
+    const untilNs = Math.max(...others.map((other) => other.endTime ?? Infinity));
+    const times = { startTime: endTime, injectedTime: endTime, stopTime: untilNs, endTime: untilNs };
+    return untilNs > endTime ? { ...fault, ...times, description: `${hit.join(' ')} may still be empty` } : [];
   });
 }
 

@@ -322,6 +322,20 @@ describe('with shards', () => {
 });
 
 test.each([
+  ['during another fault', ['n1', 'n2'], 1, true],
+  ['just before another fault', ['n1', 'n2'], 3.1, true],
+  ['long before another fault', ['n1', 'n2'], 8, false],
+  ['while a majority has its data', ['n1'], 1, false],
+])('if a replica returns empty %s, an outage makes valid as it must be', (_, dead, from, valid) => {
+  const script = new Script()
+    .fault(2, 3, ['n3'], { target: { data: 'erase' } })
+    .fault(from, 20, dead)
+    .load(0, 0.5, 'k')
+    .load(from, 19, 'k', refused);
+  expect(script.check().valid).toBe(valid);
+});
+
+test.each([
   [['q1'], false],
   [['q1', 'n1', 'n2'], false],
   [['q1', 'q2'], true],
