@@ -39,6 +39,7 @@ export class GroupMonitors {
   readonly #byGroup = new Map<string, Monitors>();
   /** One defect would otherwise be recorded for each of many groups. */
   readonly #violatedRules = new Set<string>();
+  #hasSuggestedRaft = false;
   #digestTurn = { interval: -1, group: wholeCluster };
 
   constructor(run: MonitoredRun) {
@@ -78,6 +79,15 @@ export class GroupMonitors {
     return group === this.#digestTurn.group || groups.get(group).isCoordinator;
   }
 
+  /** Other protocols may do what Raft forbids, but the module may also just lack the field. */
+  #suggestRaft(observation: string): void {
+    if (!this.#hasSuggestedRaft) {
+      this.#hasSuggestedRaft = true;
+      const sentence = `${observation}; if it runs Raft, set \`isRaft: true\` to make this a failure`;
+      recordEvent(this.#run.record, 'not-tried', [{ sentence, topic: 'undeclared-raft' }]);
+    }
+  }
+
   #create(group: string): Monitors {
     const run = this.#run;
     const { cluster, options, record, machine, faults } = run;
@@ -87,9 +97,11 @@ export class GroupMonitors {
       : isDeclaredRaft(cluster.system);
 
     const onViolation = (violation: RuleViolation): void => {
-      const rule = isRaft ? violation.rule : (generalRules[violation.rule] ?? violation.rule);
+      const rule = isRaft ? violation.rule : generalRules[violation.rule];
       const sentence = group === wholeCluster ? violation.sentence : `In group ${group}, ${violation.sentence}`;
-      if (!this.#violatedRules.has(rule)) {
+      if (rule === undefined) {
+        this.#suggestRaft(sentence);
+      } else if (!this.#violatedRules.has(rule)) {
         this.#violatedRules.add(rule);
         const named = group !== wholeCluster && { group };
         recordEvent(record, 'broken-rule', { ...violation, rule, sentence, ...named }, { rule });
@@ -105,7 +117,7 @@ export class GroupMonitors {
 
     return {
       isRaft,
-      rules: isObserved ? null : new StatusRules(onViolation, keepsTerms, isRaft),
+      rules: isObserved ? null : new StatusRules(onViolation, keepsTerms),
       replicas: new ReplicaMonitor(cluster, record, group),
       members: new MemberMonitor({
         timeoutMs: options.system.convergenceMs,

@@ -41,7 +41,6 @@ interface Series {
 export class StatusRules {
   readonly #onViolation: (violation: RuleViolation) => void;
   readonly #keepsTerms: () => boolean;
-  readonly #isRaft: boolean;
   readonly #violated = new Set<string>();
   readonly #series = new Map<string, Series>();
   readonly #termSeenNs = new Map<number, number>();
@@ -54,10 +53,9 @@ export class StatusRules {
 
   /**
    * Calls `onViolation` at most once per rule. `keepsTerms` says whether a node that restarts must
-   * still know its term. Unless the group `isRaft`, only two leaders of one term are a violation.
+   * still know its term.
    */
-  constructor(onViolation: (violation: RuleViolation) => void, keepsTerms: () => boolean, isRaft = true) {
-    this.#isRaft = isRaft;
+  constructor(onViolation: (violation: RuleViolation) => void, keepsTerms: () => boolean) {
     this.#onViolation = onViolation;
     this.#keepsTerms = keepsTerms;
   }
@@ -166,9 +164,6 @@ export class StatusRules {
 
   #report(violation: RuleViolation | null): void {
     if (violation === null || this.#violated.has(violation.rule)) {
-      return;
-    }
-    if (!this.#isRaft && violation.rule !== 'election-safety') {
       return;
     }
     this.#violated.add(violation.rule);

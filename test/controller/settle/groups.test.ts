@@ -174,8 +174,10 @@ describe("Raft's own rules", () => {
     expect(sentences).toEqual(['current-term: In group g1, the term of n2 falls from 2 to 1 without a restart']);
   });
 
-  it('do not apply to another system', async () => {
-    expect(await scripted(falling).watch(idle)).toEqual([]);
+  it('are only a warning in another system', async () => {
+    const { watch, history } = scripted(falling);
+    expect(await watch(idle)).toEqual([]);
+    expect(eventsOf(history, 'not-tried').flatMap(({ value }) => value)).toMatchObject([{ topic: 'undeclared-raft' }]);
   });
 });
 
