@@ -100,4 +100,6 @@ export interface ServiceMonitor {
    * start time, and `hit` lists the nodes that it affects.
    */
   isServed(sinceNs: number, hit: readonly string[]): boolean;
+  /** Whether a key that is in use keeps failing at the nodes outside `hit`. */
+  isKeyFailing(hit: readonly string[]): boolean;
 }

@@ -37,6 +37,12 @@ it('finds a dead shard without a status, although the workload would soon replac
   expect(faults[0].longestPauseNs).toBeGreaterThan(5e9);
 });
 
+it('keeps a default fault until such a shard has missed its failover', { tags: ['slow'] }, async () => {
+  const flags = '--option style=bad-no-failover --workload register --nemesis kill --rate 10';
+  const { anomalies } = await resultsOf('shards', flags, `${withoutStatus}, failoverMs: undefined`);
+  expect(anomalies).toMatchObject([{ kind: 'no-progress' }]);
+});
+
 it('names the dead shard', async () => {
   const { anomalies } = await resultsOf('shards', `--option style=bad-no-failover --workload register ${killOwner}`);
   expect(anomalies).toMatchObject([{ kind: 'no-progress', details: { group: 's2' } }]);

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports/clock.ts';
+import { minFailures } from '../../checker/health/liveness.ts';
 import { minFailedAttempts, neededSuccesses } from '../../checker/health/min-successes.ts';
 import { isServed } from '../../history/operation-traits.ts';
 import type { ServiceMonitor } from '../../nemesis/ports.ts';
@@ -13,6 +14,8 @@ import type { CallObserver, ClientCall, PendingClientCall } from './call-monitor
 const marginMs = 5000;
 /** How recent a served operation must be to show that clients are currently being served. */
 const recentMs = 2000;
+/** A failing key that is not used for this long has probably been replaced. */
+const keyIdleMs = 5000;
 
 /** How many calls there were, and when the latest one at each node began. */
 interface Tally {
@@ -29,6 +32,8 @@ export class SuccessMonitor implements CallObserver {
   hasAny = false;
   readonly #attempted = new Map<string, Tally>();
   readonly #served = new Map<string, Tally>();
+  /** For each key, the recent calls that have failed since it was last served. */
+  readonly #failures = new Map<string, readonly Pick<ClientCall, 'node' | 'endNs'>[]>();
 
   onInvocation(call: PendingClientCall): void {
     addCall(this.#attempted, call);
@@ -38,6 +43,15 @@ export class SuccessMonitor implements CallObserver {
     if (isServed(call.outcome)) {
       addCall(this.#served, call);
       this.hasAny ||= call.outcome === 'succeeded';
+    }
+    const { keys, outcome, node, endNs } = call;
+    for (const key of keys) {
+      if (isServed(outcome)) {
+        this.#failures.delete(key);
+      } else if (outcome === 'failed') {
+        const recent = this.#failures.get(key)?.filter((each) => each.endNs > endNs - keyIdleMs * 1e6) ?? [];
+        this.#failures.set(key, [...recent, { node, endNs }]);
+      }
     }
   }
 
@@ -63,6 +77,11 @@ export class SuccessMonitor implements CallObserver {
         const sent = [...this.#attempted].filter(([, tally]) => hasCallAfter(tally, sinceNs));
         return sent.length > 0 && sent.every(([f]) => hasCallAfter(this.#served.get(f), recentNs));
       },
+      isKeyFailing: (hit) =>
+        this.#failures.values().some((calls) => {
+          const isInUse = calls.at(-1)!.endNs > clock.nowNs() - keyIdleMs * 1e6;
+          return isInUse && calls.filter(({ node }) => !hit.includes(node)).length >= minFailures;
+        }),
     };
   }
 }

@@ -159,6 +159,11 @@ export class StepWaits {
     } else if (leavesQuorum && service !== undefined) {
       await watch.until(() => service.isServed(sinceNs, hit), service.timeoutMs - elapsedMs());
     }
+    // The other shards go on serving, so only its keys show that one has not failed over.
+    const mayHideShards = !watch.hasStatus || this.#stage.view.hasSeveralLeaders;
+    if (leavesQuorum && mayHideShards && service?.isKeyFailing(hit)) {
+      await watch.until(() => !service.isKeyFailing(hit), service.timeoutMs - elapsedMs());
+    }
   }
 
   async #forEvent(wait: Extract<StepWait, { for: 'event' }>): Promise<string | null> {

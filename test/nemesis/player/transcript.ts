@@ -68,7 +68,10 @@ export async function transcriptOf(setting: Setting, ...episodes: readonly Episo
     userNemeses,
     record,
     loadShares: { busy: 1, idle: 1 },
-    service: servedAtMs === undefined ? undefined : { timeoutMs: 3000, isServed: () => elapsedMs() >= servedAtMs },
+    service:
+      servedAtMs === undefined
+        ? undefined
+        : { timeoutMs: 3000, isServed: () => elapsedMs() >= servedAtMs, isKeyFailing: () => false },
     hasLinearizableReads: false,
     mayKillAll: false,
     staysStuck: async (isCaughtUp) => {

@@ -39,6 +39,25 @@ it('clients count as served only if every kind of operation has succeeded recent
   expect(monitor.isServed(0, [])).toBe(false);
 });
 
+it('a key counts as failing while it is in use, and keeps failing at healthy nodes', () => {
+  let nowNs = 1;
+  const { calls, monitor } = createMonitors({ nowNs: () => nowNs } as Clock, 1000);
+  const write = (key: string, ...types: ('ok' | 'info')[]) => {
+    for (const type of types) {
+      calls.observe({ process: 1, type: 'invoke', f: 'write', key, node: 'n2' });
+      calls.observe({ process: 1, type, f: 'write', key, node: 'n2' });
+    }
+    return monitor.isKeyFailing([]);
+  };
+  expect(write('k', 'info', 'info')).toBe(false);
+  expect(write('k', 'info')).toBe(true);
+  expect(monitor.isKeyFailing(['n2'])).toBe(false);
+  expect(write('k', 'ok')).toBe(false);
+  expect(write('replaced', 'info', 'info', 'info')).toBe(true);
+  nowNs += 6e9;
+  expect(write('live', 'ok')).toBe(false);
+});
+
 it('hits each suspected leader, although some partitions spare the node that they aim at', async () => {
   const { observer: _observer, tuning: _tuning, noOpEntry: _noOpEntry, status: _status, ...opaque } = raft;
   const definition = { ...opaque, kind: 'replicated' } as const;
