@@ -65,7 +65,7 @@ export default defineSystem({
   guarantees: ({ groups, transactions }) => ({
     log: [...(groups === 'true' ? ['consumer-groups'] : []), ...(transactions === 'true' ? ['transactions'] : [])],
   }),
-  image: ({ version }) => kafkaImage(version),
+  image: ({ version }) => kafkaImage(version!),
   command: () => ['sh', '-c', startScript],
   files: (node, cluster) => ({ [configFile]: brokerConfig(node, cluster) }),
   port: brokerPort,
@@ -106,7 +106,7 @@ export default defineSystem({
       }),
   },
   status,
-  version: async (_, { options }) => options.version,
+  version: async (_, { options }) => options.version!,
   actions: {
     transferLeadership: (leader, to, cluster, topic) =>
       Broker.with(leader, (broker) => broker.reassign([[topic, replicasFrom(idOf(to.name, cluster), cluster)]])),

@@ -45,7 +45,7 @@ export default defineSystem({
   },
   nodes: 3,
   minNodes: 3,
-  image: ({ version }) => imageOf(version),
+  image: ({ version }) => imageOf(version!),
   command: () => ['sh', '-c', startScript],
   environment: () => ({ HOME: '/data/patroni', PYTHONPATH: '/opt/patroni' }),
   files: (node, cluster) => ({ '/etc/patroni.yml': JSON.stringify(configOf(node, cluster)) }),
