@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { Cluster, Link } from '../../../src/cluster/cluster.ts';
+import { Groups } from '../../../src/cluster/groups.ts';
 import {
   type Connectivity,
   connectivity,
@@ -81,6 +82,8 @@ it('first partitions machines if there are several, and refuses to if there is o
   const nemesis = createNemesis(parseNemesis('partition'), { random, nodes, hosts });
   const partitions = { hasLink: () => true };
   const cluster = { nodes, hosts, partitions, system: {} } as unknown as Cluster;
+  const groups = new Groups(cluster, nodes);
+  Object.assign(cluster, { groups, view: groups.focused });
   expect((await nemesis.choose(cluster)).target).toEqual({
     shape: 'hosts',
     groups: [
