@@ -156,7 +156,11 @@ describe('episodes', () => {
 
   it('play hard cases in the group that holds the keys, and not in one beside it', async () => {
     const stream = { nodes: 3, groups: { data: 'n1 n2 n3', meta: 'n1 n2 n3' }, holder: 'data' };
-    const { results } = await runGrouped(stream, { nemeses: ['pause:case=deposed-leader'], timeLimitMs: 12_000, rate: 40 });
+    const { results } = await runGrouped(stream, {
+      nemeses: ['pause:case=deposed-leader'],
+      timeLimitMs: 12_000,
+      rate: 40,
+    });
     expect(results.hardCases![0]).toMatchObject({ reached: true });
     expect(new Set(results.faults.map(({ group }) => group))).toEqual(new Set(['data']));
   });
