@@ -55,6 +55,7 @@ export class Groups {
   readonly #views = new Map<string, ClusterView>();
   #isSharded = false;
   #focus = wholeCluster;
+  #isAimed = false;
 
   constructor(cluster: ViewedCluster, servingNodes: readonly string[]) {
     this.#cluster = cluster;
@@ -117,7 +118,13 @@ export class Groups {
     return this.view(wholeCluster);
   }
 
+  /** The group in focus, from the first episode until `resetFocus`. */
+  get aimed(): Group | undefined {
+    return this.#isAimed ? this.get(this.#focus) : undefined;
+  }
+
   focus(name: string): void {
+    this.#isAimed = true;
     this.#focus = name;
   }
 
@@ -152,6 +159,7 @@ export class Groups {
 
   /** Focuses on the first group of the serving nodes, if possible on one with a leader. */
   resetFocus(): void {
+    this.#isAimed = false;
     const serving = this.all.filter(({ isCoordinator }) => !isCoordinator);
     this.#focus = (serving.find(({ hasLeader }) => hasLeader) ?? serving[0])?.name ?? wholeCluster;
   }

@@ -239,6 +239,10 @@ export class Run {
       options: { ...workloadDefinition.options, ...options.workload.options },
       optionalGuarantees: options.system.optionalGuarantees,
       isKeyFailing: (key: string) => this.failingKeys.has(key) || key === this.#unserved.key,
+      aimedShard: () => {
+        const group = cluster.groups.isSharded ? cluster.groups.aimed : undefined;
+        return group?.holds && { name: group.name, holds: group.holds };
+      },
       clientLacks: (method: string) =>
         [...this.#openedClients.values()].some((client) => Reflect.get(client, method) === undefined),
     };

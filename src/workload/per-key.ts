@@ -39,7 +39,7 @@ export function perKey(
   // The callback says when to *retire* a key, which means to replace it with a new one. A key whose
   // operations fail is kept, or a new key would hide that it stays broken.
   const keys = new Keys(
-    context,
+    isComposite ? { ...context, aimedShard: undefined } : context,
     activeKeys,
     ({ name, useCount }) => (useCount >= operationsPerKey && !context.isKeyFailing?.(name)) || finishedKeys.has(name),
   );

@@ -124,6 +124,11 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
    */
   readonly isKeyFailing?: (key: string) => boolean;
   /**
+   * The group that faults are aimed at now, if it says which keys it holds. A workload should use
+   * one of them, or the faults test nothing. `perKey` does.
+   */
+  readonly aimedShard?: (() => { readonly name: string; holds(key: string): boolean } | undefined) | undefined;
+  /**
    * Whether the system's client lacks an optional method, so that no operation may call it. Ask
    * while generating operations: the clients are opened after `start`, and before the load.
    */

@@ -303,9 +303,14 @@ export class Watch {
 
   /** Waits for at least `minMs`, and for enough writes to tell whether followers forward them. */
   async forCalm(minMs = 0): Promise<void> {
-    const endNs = this.nowNs() + minMs * 1e6;
+    const beginNs = this.nowNs();
+    const endNs = beginNs + minMs * 1e6;
     const count = this.hasStatus ? 2 * fewWrites : writesPerSample;
     await this.forWrites(count, 'any', Math.min(this.longFaultMs, this.#countdown.remainingMs / 4));
+    // Clients may only just have turned to this shard, and it should have a write to lose.
+    if (this.#deps.cluster.groups.isSharded && this.group.holds !== undefined) {
+      await this.until(() => this.#acknowledged(this.nodes, beginNs).length > 0, this.electionMs, 'fast');
+    }
     await this.#countdown.sleep((endNs - this.nowNs()) / 1e6);
     this.#sample = this.#deps.writes.acknowledged().slice(-writesPerSample);
   }
