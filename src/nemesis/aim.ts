@@ -145,18 +145,25 @@ export class Turns {
 
   /**
    * Returns the candidate that has had the fewest turns for this purpose, such as a nemesis. Among
-   * equals, it is the one with the fewest turns in all. Undefined if there is no candidate.
+   * equals, it is one with a leader, and then the one with the fewest turns in all. Undefined if
+   * there is no candidate.
    */
   next(purpose: unknown, candidates: readonly Group[]): Group | undefined {
     const tallies = [this.#counts.getOrInsert(purpose, new Map()), this.#totals] as const;
     const lead = (tally: Map<string, number>, a: Group, b: Group) =>
       (tally.get(a.name) ?? 0) - (tally.get(b.name) ?? 0);
-    const [group] = candidates.toSorted((a, b) => lead(tallies[0], a, b) || lead(tallies[1], a, b));
+    const [group] = candidates.toSorted(
+      (a, b) => lead(tallies[0], a, b) || Number(b.hasLeader) - Number(a.hasLeader) || lead(tallies[1], a, b),
+    );
     if (group !== undefined) {
       for (const tally of tallies) {
         tally.set(group.name, (tally.get(group.name) ?? 0) + 1);
       }
     }
     return group;
+  }
+
+  hasHad(purpose: unknown, { name }: Group): boolean {
+    return this.#counts.get(purpose)?.has(name) === true;
   }
 }

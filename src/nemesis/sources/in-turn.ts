@@ -2,13 +2,13 @@
 //
 // 1. the failover test of each group: a long fault that hits its leader, and leaves a quorum;
 // 2. one fault of each other nemesis, and then what is left to do under mixed versions;
-
 // 3. the hard cases, if the cluster holds elections;
 // 4. with several nemeses and elections, another fault of each, and two random episodes;
 // 5. until the time limit, more faults and random episodes by turns.
 //
 // Only a run without a time limit of the user's goes into overtime, for the first four. Failover
-// tests that do not fit into half of the time follow the fourth. The groups take turns in the rest.
+// tests that do not fit into half of the time follow the fourth. So do, if there were no hard
+// cases, the faults that a shard's leader has not had yet. The groups take turns in the rest.
 
 import { servingNodes } from '../../cluster/cluster.ts';
 import type { Group } from '../../cluster/groups.ts';
@@ -83,10 +83,30 @@ export function* inTurn(context: SourceContext): Iterable<Episode> {
     shares: 1,
     hasTime: () => hasTime(context, 'fault', context.overtimeMs),
   });
+  if (context.cluster.groups.isSharded && context.played.every(({ hardCase }) => hardCase === undefined)) {
+    yield* stopEachLeader(context, free);
+  }
   for (let turn = 0; round.length > 0 && hasTime(context, 'fault'); turn++) {
     yield nextFault(context, round[turn % round.length]!, 1);
     if (allowsRandom() && hasTime(context, 'random')) {
       yield randomEpisode(context, ++randomCount);
+    }
+  }
+}
+
+/**
+ * Each nemesis that stops nodes hits the leaders of the shards that have not had their turn in it.
+ */
+function* stopEachLeader(context: SourceContext, nemeses: readonly Nemesis[]): Iterable<Episode> {
+  const { cluster, turns, overtimeMs } = context;
+  for (const nemesis of nemeses.filter(({ stopsNodes, spec }) => stopsNodes && !('nodes' in spec.options))) {
+    const isDue = (group: Group) => group.hasLeader && !group.isCoordinator && !turns.hasHad(nemesis, group);
+    while (hasTime(context, 'fault', overtimeMs)) {
+      const group = turns.next(nemesis, nemesis.groupsIn(cluster).filter(isDue));
+      if (group === undefined) {
+        break;
+      }
+      yield singleFault(about(group, context), nemesis, 1, { quorum: 'preferred', aim: { at: 'leader', choice: 0 } });
     }
   }
 }
@@ -139,7 +159,9 @@ function* failoverTests(
       (group) => !testers.has(group.name) && testerOf(about(group, context), nemeses) !== undefined,
     );
     // An election is measured first. Then come the coordinators, on which all groups depend.
-    const [group] = preferring(pending, (each) => (testers.size === 0 ? canLoseMember(each) : each.isCoordinator));
+    // Groups without a leader come last.
+    const led = preferring(pending, ({ hasLeader }) => hasLeader);
+    const [group] = preferring(led, (each) => (testers.size === 0 ? canLoseMember(each) : each.isCoordinator));
     if (group === undefined) {
       return;
     }
