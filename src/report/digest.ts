@@ -11,6 +11,7 @@ import { isPlainAction } from '../checker/health/actions.ts';
 import { describeUnexplained } from '../checker/health/failed-requests.ts';
 import { notTried } from '../checker/health/fault-coverage.ts';
 import { describeOutage, faultsNear } from '../checker/health/outages.ts';
+import { needsEveryNode } from '../checker/health/quorums.ts';
 import { findIncidents, formatWait, type Incident } from '../checker/incidents.ts';
 import { checkOutcome, type HardCaseRecord, type Results, warningsOf } from '../checker/verdict.ts';
 import { countEpisodes } from '../controller/check/coverage.ts';
@@ -197,11 +198,12 @@ function unavailableNames({ unavailableFaults = [] }: Results): string[] {
 function untestedSituations({ test, results, operations }: RunData): string[] {
   const subjects = notTried(operations, test.options.finalRestart).map(({ subject }) => subject);
   const { progress, 'total-order': totalOrder } = results.checkers;
+  const cause = needsEveryNode(operations) ? ', because no shard can lose a member' : '';
   return [
     ...unavailableNames(results),
     ...(totalOrder?.stats?.['endReads'] === 0 ? ['linearizable reads'] : []),
     ...subjects,
-    ...(progress?.untested === true ? ['availability under faults'] : []),
+    ...(progress?.untested === true ? [`availability under faults${cause}`] : []),
     ...(warningsOf(results, 'missed-target').length > 0 ? ['hitting every node with each kind of fault'] : []),
   ];
 }

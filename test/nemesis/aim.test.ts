@@ -11,6 +11,14 @@ import { groupedSpecOf, type Layout, runGrouped } from './grouped-system.ts';
 /** Each node is a shard of its own. */
 const singles: Layout = { nodes: 3, groups: { a: 'n1', b: 'n2', c: 'n3' } };
 const overlapping: Layout = { nodes: 5, groups: { a: 'n1 n2 n3', b: 'n2 n3 n4', c: 'n3 n4 n5' } };
+/** Shards that cannot lose a member, and a voting set that can. */
+const pairs: Layout = {
+  nodes: 6,
+  groups: { a: 'n1 n2', b: 'n3 n4', c: 'n5 n6', _voters: 'n1 n3 n5' },
+  leaderless: ['_voters'],
+  shardOf: (key) => 'abc'[Number(key.slice(1)) % 3]!,
+  quorum: 2,
+};
 const membersOf = (layout: Layout, { group = '' }: FaultRecord) =>
   (layout.groups as Record<string, string>)[group]!.split(' ');
 
@@ -110,6 +118,21 @@ describe('the scenario standard', () => {
     expect(tests[1]!.startTime - tests[0]!.stopTime!).toBeLessThan(5e9);
   });
 
+  it('hits every leader before a group without one, and then gives each shard each kind of fault', async () => {
+    const { results } = await runGrouped(pairs, {});
+    const { faults } = results;
+    expect(
+      faults
+        .slice(0, 3)
+        .filter(hitsLeader)
+        .map(({ group }) => group),
+    ).toEqual(['a', 'b', 'c']);
+    for (const kind of ['kill', 'pause']) {
+      const groups = faults.filter(({ nemesis }) => nemesis === kind).map(({ group }) => group);
+      expect(groups.slice(0, 3).sort()).toEqual(['a', 'b', 'c']);
+    }
+  });
+
   it("does not take a coordinator's election for one of the nodes", async () => {
     const request = { nemeses: ['kill:group=quorum'], timeLimitMs: 4000 };
     const { results, operations } = await runGrouped({ nodes: 3, claims: ['kill'] }, request);
@@ -127,10 +150,43 @@ describe('the scenario standard', () => {
     expect(results.hardCases![0]!.outcome).toBe('no group with a leader has three members');
   });
 
+  it.each([
+    ['has three members', pairs],
+    ['can lose a member', { nodes: 3, groups: { a: 'n1 n2 n3' }, shardOf: () => 'a', quorum: 3 }],
+  ])('says why it tested little if no shard %s', async (reason, layout) => {
+    const { results } = await runGrouped(layout, { nemeses: ['pause'], timeLimitMs: 4000 });
+    expect(results.hardCases![0]!.outcome).toBe(`no group with a leader ${reason}`);
+    expect(results.checkers['progress']!.reason).toContain('no shard can lose a member');
+  });
+
   it('expects no hard cases of a group without a leader', async () => {
     const layout = { nodes: 4, groups: { a: 'n1 n2', b: 'n3 n4', all: 'n1 n2 n3 n4' }, leaderless: ['all'] };
     const { results } = await runGrouped(layout, { nemeses: ['kill'], timeLimitMs: 4000 });
     expect(results.hardCases![0]!.outcome).toBe('no group with a leader has three members');
+  });
+});
+
+describe('the load', () => {
+  const layout = { nodes: 6, groups: { a: 'n1 n2 n3', b: 'n4 n5 n6' } };
+  const request = { nemeses: ['pause:group=b:target=one'], timeLimitMs: 6000 };
+
+  it('reaches a shard before and during its fault, although the first keys are elsewhere', async () => {
+    const { results, operations } = await runGrouped(
+      { ...layout, shardOf: (key) => (key === 'k50' ? 'b' : 'a') },
+      request,
+    );
+    const { startTime, stopTime } = results.faults[0]!;
+    const times = operations.filter(({ type, key }) => type === 'ok' && key === 'k50').map(({ time }) => time!);
+    expect(times[0]).toBeLessThan(startTime);
+    expect(times.filter((time) => time > startTime && time < stopTime!)).not.toEqual([]);
+    expect(results.notTried!.join()).not.toContain('no request');
+    expect(results.checkers['progress']!.untested).toBeUndefined();
+  });
+
+  it('does not vouch for a shard that it cannot reach', async () => {
+    const { results } = await runGrouped({ ...layout, shardOf: () => 'a' }, request);
+    expect(results.notTried![0]).toMatch(/^b, which got no request/);
+    expect(results.checkers['progress']).toMatchObject({ untested: true, stats: { healthyWindowsUnderFault: 0 } });
   });
 });
 

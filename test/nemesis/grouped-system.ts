@@ -19,6 +19,10 @@ export interface Layout {
   readonly leaderless?: readonly string[];
   /** The group that says that it holds all keys. */
   readonly holder?: string;
+  /** Lets each group with a leader say which keys it holds. */
+  readonly shardOf?: (key: string) => string;
+  /** The `quorum` of the groups with a leader. It needs `shardOf`. */
+  readonly quorum?: number;
   /** Adds the coordinator `quorum` with these claims. It is a worker if it `hasNoStatus`. */
   readonly claims?: readonly string[];
   readonly hasNoStatus?: true;
@@ -31,7 +35,16 @@ const port = 80;
 const heartbeatMs = 200;
 const electionMs = 500;
 
-function systemOf({ groups, nodes, leaderless = [], holder, claims, hasNoStatus, fields }: Layout): SystemDefinition {
+function systemOf({
+  groups,
+  nodes,
+  leaderless = [],
+  holder,
+  claims,
+  hasNoStatus,
+  fields,
+  ...shards
+}: Layout): SystemDefinition {
   const heartbeatsNs = new Map<string, number>();
   const reigns = new Map<string, { leader: string; term: number }>();
   const sets = new Map<string, number[]>();
@@ -96,6 +109,14 @@ function systemOf({ groups, nodes, leaderless = [], holder, claims, hasNoStatus,
     const { groups: states } = await node.get<GroupedStatus>('/status');
     return { groups: { ...states, [holder!]: { ...states[holder!], holds: () => true } } };
   };
+  const statusWithShards = async (node: TestedNode) => {
+    const states = Object.entries((await node.get<GroupedStatus>('/status')).groups).map(([name, state]) => {
+      const holds = (key: string) => shards.shardOf!(key) === name;
+      return [name, leaderless.includes(name) ? state : { ...state, holds, quorum: shards.quorum }];
+    });
+    return { groups: Object.fromEntries(states) };
+  };
+  const plainStatus = shards.shardOf === undefined ? status : statusWithShards;
   const quorum = { simulate, port, instances: 3, survives: claims ?? [], ...(!hasNoStatus && { status }) };
   return {
     name: 'grouped',
@@ -103,7 +124,7 @@ function systemOf({ groups, nodes, leaderless = [], holder, claims, hasNoStatus,
     port,
     nodes,
     simulate,
-    status: holder === undefined ? status : statusWithHolder,
+    status: holder === undefined ? plainStatus : statusWithHolder,
     survives: ['kill', 'pause'],
     failoverMs: 2000,
     ...(claims && { dependencies: { quorum } }),

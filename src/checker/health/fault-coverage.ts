@@ -21,6 +21,7 @@ import {
   servingRoles,
   takeovers,
 } from './roles.ts';
+import { unwatchedGroups } from './watched-groups.ts';
 
 /** The longest pause between two polls of a node's role, and how long a poll may take. */
 export const rolePollMs = 500;
@@ -156,8 +157,14 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
   const unchanged = unchangedGroups(beforeRestart);
   const named = unchanged.filter((group) => group !== undefined);
   const lastDequeue = beforeRestart.findLast(({ type, f }) => type === 'ok' && f === 'dequeue');
+  const unwatched = unwatchedGroups(history);
 
   const gaps = [
+    {
+      applies: unwatched.length > 0,
+      subject: `${formatGroups(unwatched)}, which got no request during ${unwatched.length === 1 ? 'its' : 'their'} faults`,
+      advice: ': use more keys, or a higher --rate',
+    },
     {
       applies: unchanged.includes(undefined),
       subject: 'leader change',

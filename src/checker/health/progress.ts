@@ -17,6 +17,7 @@ import { electionsPerFailover, minFailures } from './liveness.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
 import { type Attempt, isFaulted, type Outage, outagesIn, type SearchedWindow } from './outage-search.ts';
+import { needsEveryNode } from './quorums.ts';
 import { describeSlowness, slownessTest } from './slow-operations.ts';
 import {
   type HealthyWindow,
@@ -26,6 +27,7 @@ import {
   owedWindows,
   withoutPeriods,
 } from './timeline.ts';
+import { watchTest } from './watched-groups.ts';
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a
@@ -67,9 +69,13 @@ export function checkProgress(
   const byTime = indexPeriods(withUnsent);
   const allIn: AttemptsIn = ({ beginNs, endNs }) => byTime.overlapping(beginNs, endNs);
   const sentIn: AttemptsIn = (period) => allIn(period).filter(({ outcome }) => outcome !== 'unsent');
+  // The answers of other shards say nothing about a fault in one that got no request.
+  const wasAsked = watchTest(history);
+  const isWatched = (window: HealthyWindow): boolean =>
+    window.faults.length === 0 || window.faults.some(({ group }) => wasAsked(group, window));
   const stats = progressStats(
     attempts,
-    windows.filter(({ lostShards }) => lostShards.length === 0),
+    windows.filter((window) => window.lostShards.length === 0 && isWatched(window)),
     sentIn,
   );
 
@@ -123,7 +129,7 @@ export function checkProgress(
     return { valid: 'unknown', reason: doubt, ...findings.result(), stats };
   }
 
-  return { ...verdictWithoutOutage(history, attempts, sentIn, stats), ...findings.result(), stats };
+  return { ...verdictWithoutOutage(history, attempts, sentIn, isWatched, stats), ...findings.result(), stats };
 }
 
 /**
@@ -235,6 +241,7 @@ function verdictWithoutOutage(
   history: readonly Operation[],
   attempts: readonly Attempt[],
   sentIn: AttemptsIn,
+  isWatched: (window: HealthyWindow) => boolean,
   { healthyWindowsUnderFault, answeredInThese }: ReturnType<typeof progressStats>,
 ): Pick<CheckerResult, 'valid' | 'reason' | 'untested'> {
   // A declined operation, such as a failed compare-and-set, shows progress too. Avoid the word
@@ -252,12 +259,17 @@ function verdictWithoutOutage(
 
   // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter
   // periods, which can still show that clients were served during a fault.
-  const served = healthyWindows(history, 0)
+  const windows = healthyWindows(history, 0);
+  const served = windows
+    .filter(isWatched)
     .map((window) => countServed(window, sentIn(window)))
     .filter((count) => count > 0);
   if (served.length === 0) {
-    const reason = 'availability was not tested, since no fault was both mild and long enough to require progress';
-    return { valid: true, reason, untested: true };
+    const withoutWindow = needsEveryNode(history)
+      ? 'no shard can lose a member and keep its `quorum`'
+      : 'no fault was both mild and long enough to require progress';
+    const cause = windows.every(isWatched) ? withoutWindow : 'no request went to a shard during a mild fault in it';
+    return { valid: true, reason: `availability was not tested, since ${cause}`, untested: true };
   }
   const total = served.reduce((sum, count) => sum + count, 0);
   return { valid: true, reason: describe(total, served.length) };

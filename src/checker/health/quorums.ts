@@ -55,6 +55,14 @@ export class GroupLayouts {
   }
 }
 
+/** Whether the loss of any node costs a shard its quorum, as the groups were at the end. */
+export function needsEveryNode(history: readonly Operation[]): boolean {
+  const latest = new Map(eventsOf(history, 'group').map(({ value }) => [value.name, value]));
+  const shards = [...latest.values()].filter(({ isCoordinator }) => !isCoordinator);
+  const needed = new Set(shards.flatMap(({ members, quorum }) => (members.length <= quorum ? members : [])));
+  return needed.size > 0 && shards.every(({ members }) => members.every((node) => needed.has(node)));
+}
+
 /** Returns the shards that cannot work under these faults, or null if no service is owed at all. */
 function lostShardsOf(faults: readonly FaultRecord[], groups: readonly GroupValue[]): string[] | null {
   const coordinating = groups.flatMap(({ isCoordinator, members }) => (isCoordinator ? members : []));

@@ -101,7 +101,11 @@ export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], 
       ({ value: { failoversMs, group = '' } }) => failoversMs.length > 0 && !coordinators.includes(group),
     );
   const areSmall = shards.length > 0 && shards.every(({ members }) => members.length < 3);
-  const reason = hasElections ? 'the faults ended first' : 'no election was seen after the loss of a node';
+  const areAllNeeded = shards.length > 0 && shards.every(({ members, quorum }) => members.length <= quorum);
+  const withoutElection = areAllNeeded
+    ? 'no group with a leader can lose a member'
+    : 'no election was seen after the loss of a node';
+  const reason = hasElections ? 'the faults ended first' : withoutElection;
   const outcome = areSmall ? 'no group with a leader has three members' : reason;
   const unplayed = [...planned]
     .filter(({ name }) => !played.some((each) => each.name === name))
