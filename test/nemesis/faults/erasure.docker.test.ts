@@ -26,7 +26,10 @@ describe.skipIf(!(await needsDocker()))('an erasure in Docker', () => {
             .withEnvironment({ PORT: '80' })
             .withCommand(['node', '/data/server.cjs'])`;
           const fields = `program: undefined, kind: 'replicated', nodes: 3, image: { container: ${container}, disposable: true }`;
-          writeFileSync(join(folder, 'system.ts'), moduleOf(fields, "import { GenericContainer } from 'testcontainers';"));
+          writeFileSync(
+            join(folder, 'system.ts'),
+            moduleOf(fields, "import { GenericContainer } from 'testcontainers';"),
+          );
           const { stdout, stderr } = await run(args.with(args.indexOf('--nemesis') + 1, erasure));
           const evidence = expect.arrayContaining([expect.stringContaining(`n2 keeps the data in ${folder}`)]);
           expect(JSON.parse(stdout).faults, stdout + stderr).toMatchObject([{ effective: false, evidence }]);
