@@ -97,7 +97,7 @@ it.each<[source: string, RunOptions]>([
   ['random', { ...staleRead, scenario: 'random', rate: 80 }],
   ['overlap', { ...staleRead, scenario: 'overlap' }],
   ['timed', { system: join(import.meta.dirname, '../../support/shop.ts'), scenario: 'resets', rate: 20, timeLimit: 4 }],
-])('replays and shrinks a failure of the source %s: %j', { tags: 'integration' }, async (source, options) => {
+])('replays and shrinks a failure of the source %s: %j', { tags: 'slow' }, async (source, options) => {
   const request = { ...(await loadRequest(parseOptions(runOptions, options))), backend: 'sim' } as const;
   const definitions = definitionsOf(request);
   const stored = (spec: RunSpec) => v.parse(runSpecSchema, JSON.parse(JSON.stringify(spec)));

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
