@@ -49,7 +49,8 @@ export class CsvParser {
         // `#addRow` counts the cells, because empty rows may have any number.
         relax_column_count: true,
         on_record: (cells: string[], { bytes }) => {
-          const [, ...laterLines] = cells.join(delimiter).split(/\r\n?|\n/);
+          const hasBreak = cells.some((cell) => cell.includes('\n') || cell.includes('\r'));
+          const [, ...laterLines] = hasBreak ? cells.join(delimiter).split(/\r\n?|\n/) : [];
           // Two stray quotes turn the rows between them into one cell.
           if (laterLines.some((text) => text.split(delimiter).length >= (this.#header ?? cells).length)) {
             throw this.history.parseError('a quote in this row is closed only in a later row', { line });
@@ -124,9 +125,9 @@ export class CsvParser {
     }
     // Name any unnamed column that is filled, such as the index that pandas writes, so that the
     // user can refer to it in `--rename`, the flag that renames or drops fields.
-    const fields = cells.flatMap((cell, index) =>
-      header[index] || cell ? [[header[index] || `column${index + 1}`, cell]] : [],
-    );
+    const fields = cells
+      .map((cell, index) => [header[index] || (cell && `column${index + 1}`), cell] as const)
+      .filter(([name]) => name !== '');
     this.#rows.push({ line, cells: Object.fromEntries(fields) });
   }
 }
