@@ -12,6 +12,7 @@ import pg from 'pg';
 import {
   type ClusterInfo,
   defineSystem,
+  type GroupedStatus,
   type ImageSource,
   type NodeDescriptor,
   NotLeader,
@@ -71,17 +72,8 @@ export default defineSystem({
     cluster: createTable,
     clusterTimeoutMs: 120_000,
   },
-  status: async (node) => {
-    const { role, state, timeline = 0, xlog } = await describe(node);
-    return {
-      isLeader: state === 'running' && (role === 'primary' || role === 'master'),
-      term: timeline,
-      // With this, the next fault waits for a former primary to be rewound. Until then, a failover
-      // would leave no standby to acknowledge commits.
-      commitIndex: xlog?.location ?? xlog?.replayed_location ?? 0,
-    };
-  },
-  version: async (node) => (await describe(node)).patroni.version,
+  status,
+  version: async (node) => (await node.atPort(apiPort).get<Description>('/patroni')).patroni.version,
   actions: {
     switchover: async (node) => {
       const members = await listMembers(node);
@@ -170,9 +162,25 @@ interface Description extends Omit<Member, 'name'> {
   readonly patroni: { readonly version: string };
 }
 
-/** The status of the response is 503 while PostgreSQL is not running, but the body is the same. */
-async function describe(node: TestedNode) {
-  return (await node.atPort(apiPort).request<Description>('GET', '/patroni')).body;
+async function status(node: TestedNode, { options }: ClusterInfo): Promise<GroupedStatus> {
+  // This health check describes any node, but passes only on a running asynchronous standby.
+  const response = await node.atPort(apiPort).request<Description>('GET', '/async');
+  const { role, state, timeline = 0, xlog } = response.body;
+  const isAsynchronous = response.status === 200;
+  return {
+    groups: {
+      postgres: {
+        isLeader: state === 'running' && (role === 'primary' || role === 'master'),
+        term: timeline,
+        // With this, the next fault waits for a former primary to be rewound. Until then, a
+        // failover would leave no standby to acknowledge commits.
+        commitIndex: xlog?.location ?? xlog?.replayed_location ?? 0,
+      },
+      // In synchronous mode, only the last primary and the standby that it has recorded in etcd may
+      // lead. For some seconds after a promotion or a change of that standby, none is recorded.
+      ...(options['sync'] !== 'off' && !isAsynchronous && { promotable: { quorum: 1 } }),
+    },
+  };
 }
 
 async function listMembers(node: TestedNode): Promise<readonly Member[]> {
