@@ -75,11 +75,11 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     if (outcome === 'never-read') {
       neverRead++;
     } else if (outcome === 'lost') {
-      convergence.report('lost', attempt.acknowledged ?? attempt.invoked, () => describeLost(element, labels));
+      convergence.report('lost', attempt.acknowledged ?? attempt.invoked, () => describeLost(element, reads, labels));
     } else if (outcome === 'vanished') {
       vanished++;
       if (!dirtyReads) {
-        convergence.report('vanished', absent?.completion.index, () => describeLost(element, labels));
+        convergence.report('vanished', absent?.completion.index, () => describeLost(element, reads, labels));
       }
     } else if (outcome === 'stable') {
       stable.push(element);
@@ -360,11 +360,19 @@ function delayOf({ known, absent }: TrackedElement): number | null {
   return time === undefined ? null : Math.max(0, time - known.time);
 }
 
-/** Describes an element that was `known`, and is then `absent` for good. */
-function describeLost({ attempt, known, present, absent }: TrackedElement, labels: SetLabels) {
+/**
+ * Describes an element that was `known`, and is then `absent` for good. It cites the first read
+ * that shows this, because that one tells when the element was lost.
+ */
+function describeLost(
+  { attempt, known, present, absent }: TrackedElement,
+  reads: readonly Success[],
+  labels: SetLabels,
+) {
   const knownIndex = known!.index;
-  const absentIndex = absent!.completion.index;
   const lastSeenIndex = present?.completion.index ?? knownIndex;
+  const isLater = ({ invocation }: Success) => invocation.index > Math.max(knownIndex, lastSeenIndex);
+  const absentIndex = (reads.find(isLater) ?? absent!).completion.index;
 
   const unacknowledgedNote = attempt.acknowledged === null ? ', though it was never acknowledged' : '';
   const evidence =

@@ -162,6 +162,12 @@ describe('set-full', () => {
     expect(kindsOf(checkSetFull(readsAfter([1], [1])))).toEqual(['lost']);
   });
 
+  it('cites the first read that lacks a lost element', () => {
+    const reads = [[1], [], [], []].map((elements) => [1, 'read', null, elements] as const);
+    const { anomalies } = checkSetFull(sequential([0, 'add', 1, 1], ...reads));
+    expect(anomalies).toMatchObject([{ kind: 'lost', operations: [0, 1, 3, 5] }]);
+  });
+
   it('does not check elements without a later read', () => {
     const late = sequential([1, 'read', null, []], [0, 'add', 1, 1]);
     expect(checkSetFull(late)).toMatchObject({ valid: 'unknown', stats: { neverRead: 1 } });
