@@ -8,7 +8,7 @@
 # Each line of standard input is a request, and gets a one-line response:
 #   rules RULE ...           replaces all rules. See Agent::DiskRules.
 #   stop NUMBER              blocks the call with this number, counted from 1, and all later ones. 0 unblocks them.
-#   watch ID [BREAKPOINT]    records events, or holds the disk calls and output of the node or of one thread from a breakpoint on. See Agent::Watch.
+#   watch ID PEERS [POINT]   records events, or holds the calls that cause them, of the node or of one thread, from a breakpoint on. See Agent::Watch.
 #   events ID                prints that watch's new events, separated by tabs.
 #   unwatch ID               ends the watch, and lets the calls go on that it has held.
 #   halt                     blocks all further calls, because the power is about to fail.
@@ -33,11 +33,12 @@ use lib "$FindBin::Bin/lib";
 use Agent::BitFlip;
 use Agent::Clock;
 use Agent::DataFiles qw(is_in_data_directory spared_files);
-use Agent::DiskCall qw(data_of file_of is_output kind_of lines_of write_of);
+use Agent::DiskCall qw(data_of event_names file_of is_output kind_of lines_of write_of);
 use Agent::DiskRules qw(apply_rules);
 use Agent::EventLoop qw(serve_requests wait_readable);
 use Agent::LostWrites;
 use Agent::Seccomp;
+use Agent::Send qw(describe_send);
 use Agent::Syscall qw(make_syscall);
 use Agent::UndoLog;
 use Agent::Watch;
@@ -93,19 +94,28 @@ sub forget_files {
 
 sub handle_call {
   my ($call) = @_;
+  return handle_send($call) if $call->{nth_send};
   my $kind = kind_of($call) or return $seccomp->respond($call, $clock->intercept($call));
   return $seccomp->respond($call) if $is_idle;
   return handle_output($call)     if is_output($call);
   my ($path, $link) = file_of($call);
   return $seccomp->respond($call) if !defined $path || $path =~ $not_on_disk;
   $undo_log->mark_syncing(join ':', (stat $link)[0, 1]) if $kind eq 'fdatasync' && $link;
-  return if %watches && hold($call, ($kind eq 'fdatasync' ? 'sync' : $kind) . " $path");
+  return if %watches && hold($call, map { "$_ $path" } event_names($kind, $link));
 
   $counters{operations}++;
   $blocked_at //= "$kind of $path" if $calls_until_block && --$calls_until_block == 0;
   if (defined $blocked_at) { push @blocked, $call }
   else                     { inject_faults($call, $kind, $link) }
   return;
+}
+
+sub handle_send {
+  my ($call) = @_;
+  my $event = %watches && !$call->{events} && describe_send($call->{nth_send}, $seccomp->socket_of($call));
+  return if ($event || $call->{events}) && hold($call, $event);
+  $seccomp->respond($call);
+  return notify_watches('after', $call);
 }
 
 # Disk faults never affect a node's output.
@@ -136,8 +146,12 @@ sub notify_watches {
 }
 
 sub start_watch {
-  my ($id, @breakpoint) = @_;
-  $watches{$id} = Agent::Watch->new(@breakpoint);
+  my ($id, @arguments) = @_;
+  my $watch = $watches{$id} = Agent::Watch->new(@arguments);
+  # The held calls have yet to happen.
+  for my $call (@held) {
+    $watch->observe('before', $_, $call->{thread}) for @{ $call->{events} };
+  }
   return 'done';
 }
 
@@ -342,6 +356,7 @@ while (1) {
     $_->disarm for values %watches;
   }
   elsif ($has_call) {
-    $seccomp->serve(on_call => \&handle_call, ignored_paths => $not_on_disk, timers => \@delayed, handles => [\*STDIN, $clock->{signalfd}, $seccomp->{pidfd}]);
+    my @handles = (\*STDIN, $clock->{signalfd}, $seccomp->{pidfd});
+    $seccomp->serve(on_call => \&handle_call, ignored_paths => $not_on_disk, timers => \@delayed, watches => \%watches, handles => \@handles);
   }
 }

@@ -90,6 +90,8 @@ export default defineSystem({
       }
     },
   },
+  // The key lies beyond the range that clients watch.
+  ballast: (node, bytes) => node.post('/v3/kv/put', { key: encode('\x7fballast'), value: encode('x'.repeat(bytes)) }),
 
   survives: [
     'partition',

@@ -65,7 +65,7 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
     cluster: (nodes) =>
       requestOnce(nodes[0]!, '$JS.API.STREAM.CREATE.chaos', {
         name: 'chaos',
-        subjects: ['sets.>', 'logs.>'],
+        subjects: ['sets.>', 'logs.>', 'ballast'],
         storage: 'file',
         num_replicas: nodes.length,
         allow_direct: true,
@@ -87,6 +87,7 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
         : requestOnce(leader, '$JS.API.STREAM.LEADER.STEPDOWN.chaos', request);
     },
   },
+  ballast: (node, bytes) => requestOnce(node, 'ballast', { filler: 'x'.repeat(bytes) }),
   clients: {
     log: async (node) => {
       const { request, directGet, close } = await open(node);

@@ -6,6 +6,7 @@
 
 import { formatCount, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
+import { eventsOf } from '../history/events.ts';
 import {
   anomalyKind,
   categoryOf,
@@ -99,7 +100,11 @@ function toFinding(kinds: readonly string[], severity: Severity, evidence: Evide
   const followsCut = listed.find((anomaly) => anomaly.kind === kind)?.after === 'final-power-cut';
 
   const events = [...overview.nemesis.values()];
-  const timesNs = provenTimes(collectProofs(kinds, evidence), overview);
+  // A check during the run may have found an earlier anomaly than those that are listed.
+  const liveTimesNs = eventsOf(events, 'anomaly').flatMap(({ value }) =>
+    kinds.includes(value.kind) ? value.timeNs : [],
+  );
+  const timesNs = [...provenTimes(collectProofs(kinds, evidence), overview), ...liveTimesNs].sort((a, b) => a - b);
   const episode = episodeAt(events, timesNs);
   const powerCuts = lastLosses(faults, events, episode?.shownNs ?? timesNs[0]);
 

@@ -18,6 +18,7 @@ import type { RunRecord } from '../runner/many/record.ts';
 import { wasInterrupted } from '../runner/many/record.ts';
 import { formatCoverage } from '../runner/many/report/coverage-section.ts';
 import { failureFacts, reproduceCommand, titleOf } from '../runner/many/report/format.ts';
+import { describeSweeps } from '../runner/many/report/sweep-section.ts';
 import type { ManyResult } from '../runner/many/report/write-report.ts';
 import type { SeedsResult } from '../runner/many/seeds.ts';
 import { describeSeeds } from '../runner/many/seeds.ts';
@@ -160,7 +161,8 @@ function summaryRows({ status, summary, notValid, firstSeed }: SeedsResult, take
   ];
 }
 
-function describeTested({ coverage }: Summary, { milestones }: TestResult, firstSeed: number): string[] {
+function describeTested(summary: Summary, { milestones }: TestResult, firstSeed: number): string[] {
+  const { coverage } = summary;
   const reached = (['workload', 'fault', 'scenario'] as const).flatMap((kind) => {
     const names = coverage.filter((entry) => entry.kind === kind && isReached(entry)).map(({ name }) => name);
     if (names.length > 1) {
@@ -171,6 +173,7 @@ function describeTested({ coverage }: Summary, { milestones }: TestResult, first
   const { availability = 0, determinism = 0 } = milestones;
   const lines = [
     [...reached, `seeds from ${firstSeed} up`].join(', '),
+    ...describeSweeps(summary),
     availability > 0 &&
       `availability during a fault, in the ${plural(availability, 'run')} with one long and mild enough`,
     determinism > 0 && `determinism, by repeating ${plural(determinism, 'run')} and getting the same history`,
@@ -275,7 +278,13 @@ export function printNightly(terminal: Terminal, { report, summary }: ManyResult
     terminal.printCheck('unknown', '', `${plural(runs, 'run')} had no verdict (${code}): ${sentence}`);
   }
   const reached: Note[] = summary.coverage.length > 0 ? [['tested', formatCoverage(summary.coverage)]] : [];
+  const swept = describeSweeps(summary).map((line): Note => ['sweep', line]);
   const gaps = summary.notTested.map((gap): Note => ['not tested', gap]);
-  printNotes(terminal, [...summary.warnings.map((warning): Note => ['warning', warning]), ...reached, ...gaps]);
+  printNotes(terminal, [
+    ...summary.warnings.map((warning): Note => ['warning', warning]),
+    ...reached,
+    ...swept,
+    ...gaps,
+  ]);
   printReportPath(terminal, report);
 }

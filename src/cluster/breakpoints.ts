@@ -2,6 +2,13 @@
 //
 // An *event* is a file operation or a line of output, as text: `write PATH`, `sync PATH`,
 // `truncate PATH`, `rename NEW-PATH`, `remove PATH` or `log LINE`.
+//
+// Containers have two more, which a breakpoint must ask for:
+//
+// - `create PATH` precedes the event of a write to an empty file. Only a pattern that begins with
+//   `create` matches it, so that `*` counts each call once.
+// - `send #3 from port 2888 to HOST` or `send #1 to port 2380 of HOST` is one of a connection's
+//   first six writes. Only those to `peers` count.
 
 /** A point in the execution of a node. */
 export interface Breakpoint {
@@ -18,17 +25,23 @@ export interface Breakpoint {
 }
 
 export interface Breakpoints {
-  /** Begins to record a node's events. */
-  record(node: string): Promise<Watch>;
+  /** Begins to record a node's events. `peers` are the addresses to which a `send` counts. */
+  record(node: string, peers?: readonly string[]): Promise<Watch>;
   /**
    * Sets a breakpoint, and calls `onReached` once if the node reaches it. In a simulation, the call
    * comes at that instant. In a container, it comes during the next `Watch.take`, and the node's
    * file operations and output block from the breakpoint until `Watch.end`.
    */
-  set(node: string, breakpoint: Breakpoint, onReached: () => void): Promise<Watch>;
+  set(
+    node: string,
+    breakpoint: Breakpoint,
+    onReached: (event: string) => void,
+    peers?: readonly string[],
+  ): Promise<Watch>;
   /**
    * Blocks only the thread that is about to cause the event, until `Watch.end`. The node's other
-   * threads keep running. This is null in a simulation, whose nodes have no threads.
+   * threads keep running. A thread that waits at a breakpoint of `set` counts. This is null in a
+   * simulation, whose nodes have no threads.
    */
   readonly holdThread: ((node: string, point: Omit<Breakpoint, 'when'>) => Promise<Watch>) | null;
 }

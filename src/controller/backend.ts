@@ -5,9 +5,9 @@ import { release, totalmem } from 'node:os';
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { getNemesisKind, traitsOf } from '../nemesis/spec.ts';
-import { crashesAtBreakpoints, featuresOf } from './scenarios/unavailable-faults.ts';
+import { crashesAtBreakpoints, featuresOf, needsPoints } from './scenarios/unavailable-faults.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
-import type { RunSpec } from './spec/run-spec.ts';
+import { hasStepwiseEpisodes, type RunSpec } from './spec/run-spec.ts';
 
 /** Resolves to the reason why Docker cannot be used, or to null if an engine responds. */
 export async function findEngineProblem(): Promise<string | null> {
@@ -74,17 +74,20 @@ export async function createCluster(
     return new KubernetesCluster({ runId, nodes, seed }, options);
   }
 
-  const breakpointsEnabled =
-    spec.source !== 'random'
-      ? spec.nemeses.some(({ options }, index) => kinds[index]!.usesBreakpoints?.(options, system))
-      : crashesAtBreakpoints(spec, system) && !spec.unavailableFaults?.some(({ feature }) => feature === 'launcher');
+  const diskFaultsEnabled = kinds.some(({ needsDiskFaults }) => needsDiskFaults);
+  const hasLauncher = !spec.unavailableFaults?.some(({ feature }) => feature === 'launcher');
+  const breakpointsEnabled = hasStepwiseEpisodes(spec)
+    ? needsPoints(spec) ||
+      (hasLauncher && crashesAtBreakpoints(spec, system)) ||
+      (spec.source === 'sweep' && diskFaultsEnabled)
+    : spec.nemeses.some(({ options }, index) => kinds[index]!.usesBreakpoints?.(options, system));
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
     { runId, nodes, seed },
     {
       ...common,
       breakpointsEnabled,
-      diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
+      diskFaultsEnabled,
       clockFaultsEnabled: traits.some(({ skewsClocks }) => skewsClocks),
       upgradesNodes: traits.some(({ changesImage }) => changesImage),
     },

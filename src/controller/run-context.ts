@@ -3,6 +3,7 @@
 import type { Interrupt } from '../base/interrupt.ts';
 import type { Cluster, ClusterMetadata } from '../cluster/cluster.ts';
 import type { Operation, RecordOperation } from '../history/operation.ts';
+import type { Recall } from '../nemesis/sources/source.ts';
 import type { OperationListener } from './clients/clients.ts';
 import type { Definitions } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
@@ -12,6 +13,8 @@ export interface RunContext {
   /** The code of the system, workload and nemeses, which `options` refers to only by name. */
   readonly definitions: Definitions;
   readonly cluster: Cluster;
+  /** Where a sweep goes on. A replay does not need it, because the history has the episodes. */
+  readonly recall?: Recall | undefined;
   /** Appends to the history. It is first called after `onStart`. */
   readonly record: RecordOperation;
   /** Returns the history with its secrets. After `onStart`, that is one array, which grows. */

@@ -31,6 +31,9 @@ export const faultSteps = [
   'restore-members',
   'transfer',
   'action',
+  'hold-thread',
+  'refuse-space',
+  'fail-call',
 ] as const;
 export type FaultStepKind = (typeof faultSteps)[number];
 
@@ -39,6 +42,7 @@ export type FaultStepKind = (typeof faultSteps)[number];
  *
  * - `write`: clients send some writes.
  * - `flood`: they send many, or as many as an absent leader takes before it can notice a cut.
+ * - `ballast`: the system's `ballast` writes `amount` bytes.
  * - `match-log`: they write until the leader's log is about as long as that of the focus.
  * - `fill-log`: they write until the leader has taken a snapshot by itself.
  * - `silence`: they send nothing, until a later step needs writes.
@@ -47,7 +51,17 @@ export type FaultStepKind = (typeof faultSteps)[number];
  * - `settle`: everything heals, and the cluster must settle without writes. An episode always ends
  *   like this, so the step only serves to wait first, or to go on afterwards.
  */
-const plainSteps = ['write', 'flood', 'match-log', 'fill-log', 'silence', 'read', 'return', 'settle'] as const;
+const plainSteps = [
+  'write',
+  'flood',
+  'ballast',
+  'match-log',
+  'fill-log',
+  'silence',
+  'read',
+  'return',
+  'settle',
+] as const;
 
 const fraction = v.pipe(v.number(), v.minValue(0), v.ltValue(1));
 const durationMs = v.pipe(v.number(), v.minValue(0), v.finite());
@@ -81,6 +95,24 @@ export const triggerKinds = [
   'sync',
 ] as const;
 export type TriggerKind = (typeof triggerKinds)[number];
+
+/** A step of a node's program, which nemesis/sweep/points.ts names. */
+const pointFields = {
+  /** Which node takes it: the episode's focus, or any other member of its group. */
+  on: v.picklist(['focus', 'others']),
+  when: v.picklist(['before', 'after']),
+  /** A pattern for an event of cluster/breakpoints.ts, such as `rename /data/*.snap`. */
+  event: v.pipe(v.string(), v.nonEmpty()),
+};
+export const pointSchema = v.object(pointFields);
+export type Point = ValueOf<typeof pointSchema>;
+
+/** `count` says how often one node has reached the point during one piece of work. */
+export const seenPoint = v.object({ ...pointFields, count: nth });
+export type SeenPoint = ValueOf<typeof seenPoint>;
+
+/** The causes that a run can bring about, and the strikes that it may use. */
+export const repertoireSchema = v.object({ causes: v.array(v.string()), strikes: v.array(v.string()) });
 
 const stepWait = v.variant('for', [
   /** The run reaches its time limit. */
@@ -125,6 +157,13 @@ const stepWait = v.variant('for', [
    * time.
    */
   v.object({ for: v.literal('sync') }),
+  /** The steps with `isWork` are played, until the cluster is done with what they have caused. */
+  v.object({ for: v.literal('survey') }),
+  /**
+   * The same, but only until a node reaches the point for the nth time. If none does, the episode
+   * skips its remaining steps. With `movesFocus`, that node is the focus from then on.
+   */
+  v.object({ for: v.literal('point'), ...pointFields, nth, movesFocus: v.exactOptional(v.literal(true)) }),
 ]);
 export type StepWait = ValueOf<typeof stepWait>;
 
@@ -139,14 +178,22 @@ const roleStep = v.object({
    * `other` is a node that is neither the focus nor the leader. `followers` is the largest minority
    * of such nodes, and `leader-side` is one that includes the leader. `all` omits absent nodes.
    * `one` is any present node, and `absent` is an absent one other than the focus.
+   * `struck` has reached the episode's point, and `peer` is the node that it was working with.
    */
-  target: v.picklist(['focus', 'leader', 'other', 'followers', 'leader-side', 'one', 'absent', 'all', 'workers']),
+  target: v.picklist([
+    ...(['focus', 'leader', 'other', 'followers', 'leader-side', 'one', 'absent', 'all', 'workers'] as const),
+    ...(['struck', 'peer'] as const),
+  ]),
   /** Chooses among equal nodes, and among the system's actions. */
   choice: fraction,
   /** Scales a delay, or a number of writes. */
   size: fraction,
+  /** The number of writes of a `flood`, in place of `size`, or the bytes of `ballast`. */
+  amount: v.exactOptional(count),
   /** The fault is healed after this time. By default, it lasts until a `return` or `settle`. */
   forMs: v.exactOptional(durationMs),
+  /** The step is played during the episode's wait for a `survey` or a `point`, and not before. */
+  isWork: v.exactOptional(v.literal(true)),
 });
 export type RoleStep = ValueOf<typeof roleStep>;
 
@@ -221,6 +268,18 @@ export const episodeSchema = v.object({
   electionMs: v.pipe(durationMs, v.minValue(1)),
   /** Clients are silent while the cluster settles, because a write may cure a stuck node. */
   settlesSilently: v.exactOptional(v.literal(true)),
+  /** Its place in a sweep (nemesis/sweep/README.md). Without `strike`, it is a survey. */
+  sweep: v.exactOptional(
+    v.object({
+      cause: v.string(),
+      strike: v.exactOptional(v.string()),
+      round: nth,
+      /** Only a run's first episode has this. */
+      repertoire: v.exactOptional(repertoireSchema),
+      /** Set there if the run goes on from what earlier ones have learned. */
+      isContinued: v.exactOptional(v.literal(true)),
+    }),
+  ),
   steps: v.array(step),
 });
 export type Episode = ValueOf<typeof episodeSchema>;
@@ -250,6 +309,10 @@ export const playedEpisode = v.object({
   /** How long the cluster took to replace a lost leader, each time that this was measured. */
   failoversMs: v.array(v.number()),
   hardCase: v.optional(hardCase),
+  /** What its wait for a `survey` has seen. */
+  points: v.optional(v.array(seenPoint)),
+  /** Whether a node was struck at its `point`. Absent if the cluster has no breakpoints. */
+  isReached: v.optional(v.boolean()),
   /** Set if the run ran out of time, or was stopped, before the episode had ended. */
   isCutShort: v.optional(v.literal(true)),
 });

@@ -33,30 +33,62 @@ const maxHoldMs = 2000;
  * `isOver` is true.
  */
 export async function waitForBreakpoint(
-  { breakpoints, clock }: Cluster,
+  cluster: Cluster,
   node: string,
-  { trigger, onReached, ...breakpoint }: BreakpointWait,
+  { onReached, ...wait }: BreakpointWait,
   isOver: () => boolean,
 ): Promise<string | null> {
-  let reaction: Promise<unknown> = Promise.resolve();
-  const react = async () => onReached?.();
-  const watch = await present(breakpoints, 'the cluster has breakpoints').set(node, breakpoint, () => {
-    reaction = react();
-    // Avoid an unhandled rejection. The error is thrown when `reaction` is awaited below.
-    reaction.catch(() => undefined);
-  });
+  const reached = await waitForAnyBreakpoint(
+    cluster,
+    [node],
+    { ...wait, onReached: async () => onReached?.() },
+    isOver,
+  );
+  return reached?.event ?? null;
+}
 
-  let event: string | undefined;
+interface SharedWait extends Omit<BreakpointWait, 'onReached'> {
+  /** The addresses to which a `send` counts. */
+  readonly peers?: readonly string[];
+  readonly onReached: (node: string, event: string) => Promise<unknown>;
+}
+
+/** Like `waitForBreakpoint`, for the first of several nodes. The others then go on at once. */
+export async function waitForAnyBreakpoint(
+  { breakpoints, clock }: Cluster,
+  nodes: readonly string[],
+  { trigger, onReached, peers, ...breakpoint }: SharedWait,
+  isOver: () => boolean,
+): Promise<{ readonly node: string; readonly event: string } | null> {
+  const first: { reached?: { node: string; event: string }; reaction?: Promise<unknown> } = {};
+  const react = (node: string, event: string): void => {
+    if (first.reached === undefined) {
+      first.reached = { node, event };
+      first.reaction = Promise.try(onReached, node, event);
+      // Avoid an unhandled rejection. The error is thrown when the reaction is awaited below.
+      first.reaction.catch(() => undefined);
+    }
+  };
+  const { set } = present(breakpoints, 'the cluster has breakpoints');
+  const watches = new Map(
+    await Promise.all(
+      nodes.map(async (node) => [node, await set(node, breakpoint, (event) => react(node, event), peers)] as const),
+    ),
+  );
+  const end = (isEnded: (node: string) => boolean) =>
+    Promise.all([...watches].map(([node, watch]) => isEnded(node) && watches.delete(node) && watch.end()));
+
   try {
     trigger?.().catch(() => undefined);
-    while (event === undefined && !isOver()) {
-      await sleep(clock, pollIntervalMs);
-      [event] = await watch.take();
-    }
-    await withTimeout(clock, maxHoldMs, reaction).catch(() => undefined);
+    do {
+      await sleep(clock, nodes.length * pollIntervalMs);
+      await Promise.all(watches.values().map((watch) => watch.take()));
+    } while (first.reached === undefined && !isOver());
+    await end((node) => node !== first.reached?.node);
+    await withTimeout(clock, maxHoldMs, Promise.resolve(first.reaction)).catch(() => undefined);
   } finally {
-    await watch.end();
+    await end(() => true);
   }
-  await reaction;
-  return event ?? null;
+  await first.reaction;
+  return first.reached ?? null;
 }

@@ -16,7 +16,8 @@ import { findIncidents, formatWait, type Incident } from '../checker/incidents.t
 import { checkOutcome, type HardCaseRecord, type Results, warningsOf } from '../checker/verdict.ts';
 import { countEpisodes } from '../controller/check/coverage.ts';
 import { rulesOf } from '../controller/kinds.ts';
-import { isShrunk, machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
+import { hasStepwiseEpisodes, isShrunk, machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
+import { describeSweep } from '../controller/swept.ts';
 import { eventsOf } from '../history/events.ts';
 import { nodeNemesisKinds } from '../nemesis/spec.ts';
 import { type CheckLine, isBroadcastCheck, listChecks } from './check-lines.ts';
@@ -62,8 +63,9 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
   const untested = untestedFaults(test.options, results);
   const unlisted = untested.filter((kind) => test.options.system.unlistedNemeses?.includes(kind));
   const kinds = untested.filter((kind) => !unlisted.includes(kind));
+  const sweep = describeSweep(test.options, run.operations, results);
   return {
-    activity: describeActivity(run, incidents),
+    activity: describeActivity(run, incidents, sweep?.done),
     headline: describeHeld(results),
     hardCases: countHardCases(results),
     checks: listChecks(results, run),
@@ -76,7 +78,9 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
     triedCases: describeUnreached(results, 'tried'),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
     // its gaps are not listed.
-    notTested: isShrunk(test.options) ? [] : [...untestedSituations(run), ...describeUnlisted(unlisted)],
+    notTested: isShrunk(test.options)
+      ? []
+      : [...(sweep?.gaps ?? []), ...untestedSituations(run), ...describeUnlisted(unlisted)],
     untestedFaults: isShrunk(test.options) ? [] : kinds,
     unlistedFaults: unlisted,
     nextCommand: nextCommand(test, kinds),
@@ -131,13 +135,18 @@ function countHardCases({ hardCases = [] }: Results): string | null {
   return planned === 0 ? null : parts.filter(Boolean).join(', ');
 }
 
-function describeActivity({ test, results, operations }: RunData, incidents: readonly Incident[]): string {
+function describeActivity(
+  { test, results, operations }: RunData,
+  incidents: readonly Incident[],
+  sweep?: string,
+): string {
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoversNs = incidents.flatMap(({ failoverNs }) => failoverNs ?? []);
   const slowestNs = failoversNs.reduce((max, each) => Math.max(max, each), 0);
   const actions = results.faults.filter(isPlainAction);
   const parts = [
-    test.options.source === 'random' && countEpisodes(test.options, operations),
+    hasStepwiseEpisodes(test.options) && countEpisodes(test.options, operations),
+    sweep ?? false,
     actions.length > 0 && describeActions(actions),
     elections > 0 && plural(elections, 'election'),
     slowestNs > 0 && `${plural(failoversNs.length, 'timed failover')} of at most ${formatWait(slowestNs)}`,

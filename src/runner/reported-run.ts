@@ -15,6 +15,7 @@ import {
   type StoredRun,
   type StoredRunRequest,
 } from '../controller/store/stored-run.ts';
+import { sweptBy } from '../controller/swept.ts';
 import { digestOf } from '../report/digest.ts';
 import { type Diagnosis, writeReport } from '../report/write-report.ts';
 import { milestonesOf } from './many/milestones.ts';
@@ -128,6 +129,8 @@ async function writeRunReport(
 function resultOf(run: StoredRun, diagnosis: Diagnosis | undefined): CheckedRun {
   const { folder, historySha256, results, failure, test, detached } = run;
   const { backend, seed, scenario } = test.options;
+  const signatures = signaturesOf(test.options, results, run.operations);
+  const swept = sweptBy(test.options, run.operations, results, signatures[0]?.id);
   return {
     kind: 'checked',
     // An anomaly takes precedence over a harness failure.
@@ -141,9 +144,10 @@ function resultOf(run: StoredRun, diagnosis: Diagnosis | undefined): CheckedRun 
     historySha256,
     interrupted: test.ending?.interrupted ?? false,
     ...results,
-    signatures: signaturesOf(test.options, results, run.operations),
+    signatures,
     loggedErrors: loggedErrorsOf(results, run.operations),
     milestones: milestonesOf(run.operations),
+    ...(swept && { swept }),
     digest: digestOf(run),
     ...(failure !== null && { error: errorToJson(failure) }),
     ...(detached.length > 0 && { detached }),

@@ -1,6 +1,7 @@
 import type { Results } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import type { Signature } from '../controller/signature.ts';
+import type { SweepMemory } from '../nemesis/sweep/memory.ts';
 import type { RunDigest } from '../report/digest.ts';
 import type { Milestone } from './many/milestones.ts';
 import type { ErrorJson } from './status.ts';
@@ -40,6 +41,12 @@ export interface CheckedRun extends Results {
   readonly cause?: string;
   /** The rule of Raft whose violation `cause` quotes, if it does. */
   readonly causeRule?: string | undefined;
+  /**
+   * What the run's sweep has learned, for later runs.
+   *
+   * @internal
+   */
+  readonly swept?: SweepMemory;
   /** The lines with which the terminal and the report sum up the run. */
   readonly digest: RunDigest;
   /** The failure of the harness, or the interruption, that ended the run. */

@@ -70,7 +70,10 @@ export interface SeedPlan {
   readonly missing: MissingFeature[];
 }
 
-export type SeedSettings = Pick<ReportedRunRequest, 'runsDirectory' | 'keepCluster' | 'configured' | 'discardTraces'>;
+export type SeedSettings = Pick<
+  ReportedRunRequest,
+  'runsDirectory' | 'keepCluster' | 'configured' | 'discardTraces' | 'recall'
+>;
 
 /** Executes and stores a run. Starts again without the faults that this machine lacks. */
 export async function runSeed(plan: SeedPlan, settings: SeedSettings, context: Context): Promise<RunResult> {

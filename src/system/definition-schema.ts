@@ -217,6 +217,7 @@ export const systemSchema = objectOf<SystemDefinition>({
   upgradeTo: programFields.image,
   observer: v.optional(observer),
   tuning: v.optional(tuning),
+  ballast: v.optional(aFunction),
   guarantees: v.optional(aFunction),
   survives: v.optional(orFunction(stringArray)),
   scenarios: v.optional(orFunction(scenariosSchema)),

@@ -209,6 +209,12 @@ export interface SystemDefinition<Options extends string = string> {
    * addition to its faults.
    */
   readonly actions?: Actions<Options>;
+  /**
+   * Replicates about `bytes` bytes through the leader `node`, where no client reads them. A sweep
+   * in containers calls it until the server does what it only does with much data, such as starting
+   * a new log. If possible, overwrite one key, so that the data stays small.
+   */
+  readonly ballast?: (node: TestedNode, bytes: number, cluster: ClusterInfo<Options>) => Promise<unknown>;
 
   /**
    * Starts a node on a simulated machine. Resolves once the node is serving clients on `port`.

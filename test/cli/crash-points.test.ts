@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
+import { episodesOf } from '../../src/history/events.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { specOf } from '../support/spec.ts';
 import { runInProcess } from './command-line.ts';
@@ -39,9 +40,10 @@ describe('the scenario crash-points', () => {
     const { folder } = JSON.parse(stdout) as { folder: string };
     const lines = readFileSync(join(folder, 'history.jsonl'), 'utf8').trim();
     const history = lines.split('\n').map((line) => JSON.parse(line) as Operation);
-    const steps = history.flatMap(({ type, f, value }) => {
+    const steps = history.flatMap(({ type, f }, index) => {
       if (type === 'invoke' && f === 'start-power') {
-        return [String((value as { target: { call: number } }).target.call)];
+        const { steps: planned } = episodesOf(history.slice(0, index)).at(-1)!.episode;
+        return planned.flatMap(({ wait }) => (wait?.for === 'point' ? String(wait.nth) : []));
       }
       if (type === 'info' && f === 'stop-power') {
         return ['.'];
@@ -55,7 +57,7 @@ describe('the scenario crash-points', () => {
 
   it('says how many points were not reached', async () => {
     const { status, stdout } = await crashPoints('--rate', '0.1', '--time-limit', '60');
-    expect(stdout).toMatch(/\d+ of \d+ crash points were not reached in time/);
+    expect(stdout).toMatch(/\d+ of \d+ points were not reached in time/);
     expect(status).toBe(0);
   });
 

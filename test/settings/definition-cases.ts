@@ -221,6 +221,18 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
         'file upgraded',
       ),
   },
+  ballast: {
+    sim: ({ probe }) =>
+      expectUsageError(
+        probe(`kind: 'replicated', ballast: async () => {}`, '--nemesis kill --sweep cause=rotation/80mb'),
+        'some need containers',
+      ),
+    docker: async ({ probe }) => {
+      const fields = `kind: 'replicated', ballast: (node, bytes) => node.get('/note/ballast-' + bytes)`;
+      const outcome = await probe(fields, '--nemesis kill --sweep cause=rotation/80mb --time-limit 10');
+      expect(output(outcome, 'n1')?.match(/note ballast-262144/g)?.length).toBeGreaterThanOrEqual(320);
+    },
+  },
   actions: async ({ probe, backend }) => {
     const actions = `actions: {
       echo: async (node) => node.get('/note/' + (await node.exec(['echo', '-n', 'echoed']))),

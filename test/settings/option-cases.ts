@@ -124,6 +124,12 @@ export const optionCases: Readonly<Record<string, Case>> = {
       );
     }
   },
+  // test/nemesis/sweep/ has its other values.
+  '--sweep': async ({ raft }) => {
+    const { json, history } = await raft('--nemesis kill --sweep cause=start:strike=kill --time-limit 8');
+    const causes = history().flatMap(({ value }) => JSON.stringify(value ?? '').match(/(?<="cause":")\w+(?=")/) ?? []);
+    expect([json['scenario'], ...new Set(causes)]).toEqual(['sweep', 'write', 'start']);
+  },
   '--concurrency': async (runner) => {
     const outcome = await loadedRun(runner);
     const early = invocations(outcome).filter(({ time = 0 }) => time < 2.9e9);

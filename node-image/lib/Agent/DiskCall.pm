@@ -8,7 +8,7 @@ use Fcntl qw(O_APPEND O_DSYNC);
 use List::Util qw(min pairmap pairvalues sum0);
 use Agent::Files qw(read_file read_memory read_part);
 
-our @EXPORT_OK = qw(data_of file_of is_output kind_of lines_of write_of);
+our @EXPORT_OK = qw(data_of event_names file_of is_output kind_of lines_of write_of);
 
 use constant {
   PATH_MAX         => 4096,
@@ -50,6 +50,13 @@ sub file_of {
   }
   my $link = "/proc/$thread/fd/" . _descriptor_of($call);
   return (readlink($link), $link);
+}
+
+# Returns the first words of a call's events. A write to an empty file is both a `create` and a `write`.
+sub event_names {
+  my ($kind, $link) = @_;
+  return 'sync' if $kind eq 'fdatasync';
+  return $kind eq 'write' && -z $link ? qw(create write) : $kind;
 }
 
 # Whether the call writes to standard output or standard error.

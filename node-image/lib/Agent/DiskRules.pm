@@ -12,6 +12,7 @@ our @EXPORT_OK = qw(apply_rules);
 
 # Returns the delay in seconds and the errno, which are 0 if no rule applies. The first error wins, and delays add up.
 # A rule is `full`, `error:RATIO:KINDS` or `slow:KINDS:DELAY`. KINDS are joined by `+`, and DELAY is as in Agent::Delay.
+# After `once:`, a rule fails a single call, and is then removed from `$rules`.
 # `$kinds` lists the kinds of operation that the call performs. `$write` is the result of Agent::DiskCall::write_of.
 sub apply_rules {
   my ($rules, $kinds, $write) = @_;
@@ -19,7 +20,7 @@ sub apply_rules {
   my %is_performed = map { $_ => 1 } @{$kinds};
   my ($delay, $errno) = (0, 0);
   for my $rule (@{$rules}) {
-    my ($fault, @parameters) = split /:/, $rule, 3;
+    my ($fault, @parameters) = split /:/, $rule =~ s/^once://r, 3;
     if ($fault eq 'full') {
       $errno ||= ENOSPC if $write && $write->{offset} + $write->{length} > $write->{size};
       next;
@@ -28,6 +29,7 @@ sub apply_rules {
     if    ($fault eq 'slow')        { $delay += sample_delay($parameters[1]) }
     elsif (rand() < $parameters[0]) { $errno ||= EIO }
   }
+  @{$rules} = grep { !/^once:/ } @{$rules} if $errno;
   return ($delay, $errno);
 }
 

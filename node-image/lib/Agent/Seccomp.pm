@@ -4,6 +4,7 @@ package Agent::Seccomp;
 use strict;
 use warnings;
 use Agent::EventLoop qw(select_bits);
+use Agent::Files qw(read_file);
 use Agent::Syscall qw(make_syscall open_descriptor syscall_name syscall_number);
 
 use constant {
@@ -18,11 +19,12 @@ use constant {
   SYNC_WAKE_UP                     => 1,
   SECCOMP_USER_NOTIF_FLAG_CONTINUE => 1,
   EMPTY_NOTIFICATION               => "\0" x 80,
-  WRITE                            => syscall_number('write'),
-  WRITEV                           => syscall_number('writev'),
+  FIRST_SENDS                      => 6,
 };
 # What follows a call's ID in the response that lets the kernel execute it.
 use constant CONTINUE => pack 'qll', 0, 0, SECCOMP_USER_NOTIF_FLAG_CONTINUE;
+
+my %may_send = map { syscall_number($_) => 1 } qw(write writev sendto sendmsg);
 
 # Dies if the kernel lacks a feature that this module or the launcher needs. Like the launcher, it installs a filter with a listener,
 # of which the kernel allows a process only one, including those that it inherits. This filter allows every call.
@@ -65,24 +67,35 @@ sub _copy_descriptor {
   return ($pidfd, open_descriptor('pidfd_getfd', fileno $pidfd, $descriptor + 0, 0));
 }
 
+# Returns a copy of the socket to which a call writes, or nothing if that has been closed.
+sub socket_of {
+  my ($self, $call) = @_;
+  my ($pid) = read_file("/proc/$call->{thread}/status") =~ /^Tgid:\s*(\d+)/m or return;
+  return eval { (_copy_descriptor($pid, $call->{args}[0]))[1] };
+}
+
 # Passes intercepted calls to `on_call`, until one of `handles` is readable or the array `timers` is not empty. A call must be waiting.
 #
 # Most calls write to a socket, which the filter cannot tell from a file. So writes to `ignored_paths` go on at once, except to standard output and error.
-# That path calls no subroutine: Perl's own operations cost more than the kernel's work.
+# That path calls no subroutine: Perl's own operations cost more than the kernel's work. While the hash `watches` is not empty, the first writes to
+# each socket are passed on too, with their number in `nth_send`.
 sub serve {
   my ($self, %options) = @_;
-  my ($listener, $ignored_paths, $timers) = ($self->{listener}, @options{qw(ignored_paths timers)});
+  my ($listener, $ignored_paths, $timers, $watches) = ($self->{listener}, @options{qw(ignored_paths timers watches)});
+  my $send_counts = $self->{send_counts} //= {};
   my ($listener_bit, $all_bits) = map { select_bits($listener, @{$_}) } [], $options{handles};
   $listener_bit |= "\0" x length $all_bits;
   my ($buffer, $readable) = ('', $listener_bit);
   # Receiving fails if the call has been interrupted in the meantime.
   while ($readable eq $listener_bit && ioctl $listener, SECCOMP_IOCTL_NOTIF_RECV, $buffer = EMPTY_NOTIFICATION) {
     my ($id, $thread, $number, $descriptor) = unpack 'a8Lx4lx12Q', $buffer;
-    if (($number == WRITE || $number == WRITEV) && $descriptor > 2 && (readlink("/proc/$thread/fd/$descriptor") // '') =~ $ignored_paths) {
+    my $link     = $may_send{$number} && $descriptor > 2 ? readlink("/proc/$thread/fd/$descriptor") // '' : undef;
+    my $nth_send = defined $link && $link =~ $ignored_paths ? ++$send_counts->{$link} : 0;
+    if ($nth_send > FIRST_SENDS || $nth_send && !%{$watches}) {
       ioctl $listener, SECCOMP_IOCTL_NOTIF_SEND, $buffer = $id . CONTINUE;
     }
     else {
-      $options{on_call}->({ id => $id, thread => $thread, name => syscall_name($number), args => [unpack 'x32Q6', $buffer] });
+      $options{on_call}->({ id => $id, thread => $thread, name => syscall_name($number), args => [unpack 'x32Q6', $buffer], nth_send => $nth_send });
     }
     last if @{$timers} || select($readable = $all_bits, undef, undef, undef) < 0;
   }

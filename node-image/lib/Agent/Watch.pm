@@ -8,12 +8,15 @@ use List::Util qw(none);
 
 use constant MAX_EVENTS => 5000;
 
-# `$when` is `before` or `after`. The pattern and its exceptions are in hexadecimal, because they may have spaces. Without arguments, the watch only records.
+# `$peers` has the addresses, joined by `+`, to which a `send` counts. The other arguments are a breakpoint, without which the watch only records.
+# `$when` is `before` or `after`. The pattern and its exceptions are in hexadecimal, because they may have spaces.
 # `$scope` is `node` or `thread`, and says whose calls wait once the breakpoint is reached.
 sub new {
-  my ($class, $when, $nth, $scope, @hex_patterns) = @_;
+  my ($class, $peers, @breakpoint) = @_;
+  my ($when, $nth, $scope, @hex_patterns) = @breakpoint;
   my ($regex, @exceptions) = map { _regex_of(pack 'H*', $_) } @hex_patterns;
-  return bless { events => [], when => $when, remaining => $nth, scope => $scope, regex => $regex, exceptions => \@exceptions }, $class;
+  my %is_peer = map { $_ => 1 } split /[+]/, $peers;
+  return bless { events => [], is_peer => \%is_peer, when => $when, remaining => $nth, scope => $scope, regex => $regex, exceptions => \@exceptions }, $class;
 }
 
 # The groups are atomic, so that many stars cannot make the match slow.
@@ -28,6 +31,7 @@ sub _regex_of {
 # Must be called before each event, and again after it.
 sub observe {
   my ($self, $when, $event, $thread) = @_;
+  return if $event =~ /^send .* (\S+)\z/ && !$self->{is_peer}{$1};
   if (!$self->{regex}) {
     push @{ $self->{events} }, $event if $when eq 'before' && @{ $self->{events} } < MAX_EVENTS;
   }

@@ -161,8 +161,11 @@ export type DiskOperationKind =
 
 /** The effect of a fault on a disk. */
 export type DiskFault =
-  /** Creating or extending a file fails with ENOSPC. Existing bytes can still be overwritten. */
-  | { readonly kind: 'full' }
+  /**
+   * Creating or extending a file fails with ENOSPC. Existing bytes can still be overwritten. With
+   * `isOnce`, here and below, only the first such call fails.
+   */
+  | { readonly kind: 'full'; readonly isOnce?: boolean | undefined }
   /**
    * A fraction `ratio` (0 to 1) of the listed operations fail without taking effect. A failed sync
    * loses the writes it should have made durable.
@@ -172,6 +175,7 @@ export type DiskFault =
       readonly code: 'EIO';
       readonly ratio: number;
       readonly operations: readonly DiskOperationKind[];
+      readonly isOnce?: boolean | undefined;
     }
   | { readonly kind: 'slow'; readonly operations: readonly DiskOperationKind[]; readonly extra: DelayDistribution };
 

@@ -48,10 +48,13 @@ export function diskHandlers(
  * breakpoint, such as before its third `sync *.wal`.
  */
 export function watchHandlers({ request }: HelperProcess): AgentHandlers<'watch' | 'takeEvents' | 'unwatch'> {
-  const format = ({ when, nth = 1, scope, event, except = [] }: ScopedBreakpoint) =>
-    [when, nth, scope, ...[event, ...except].map((pattern) => Buffer.from(pattern).toString('hex'))].join(' ');
+  const format = ({ when, nth = 1, scope, event, except = [] }: ScopedBreakpoint) => {
+    const patterns = [event, ...except, ...(event.startsWith('create') ? [] : ['create *'])];
+    return [when, nth, scope, ...patterns.map((pattern) => Buffer.from(pattern).toString('hex'))].join(' ');
+  };
   return {
-    watch: ({ watchId, breakpoint }) => request(`watch ${watchId} ${breakpoint === null ? '' : format(breakpoint)}`),
+    watch: ({ watchId, peers, breakpoint }) =>
+      request(`watch ${watchId} +${peers.join('+')} ${breakpoint === null ? '' : format(breakpoint)}`),
     takeEvents: async ({ watchId }) => (await request(`events ${watchId}`)).split('\t').filter(Boolean),
     unwatch: ({ watchId }) => request(`unwatch ${watchId}`),
   };
@@ -59,11 +62,12 @@ export function watchHandlers({ request }: HelperProcess): AgentHandlers<'watch'
 
 /** Formats a fault for the helper's `rules` request, such as `error:0.5:write+fdatasync`. */
 function formatRule(diskFault: DiskFault): string {
+  const once = 'isOnce' in diskFault && diskFault.isOnce ? 'once:' : '';
   switch (diskFault.kind) {
     case 'full':
-      return 'full';
+      return `${once}full`;
     case 'error':
-      return `error:${diskFault.ratio}:${diskFault.operations.join('+')}`;
+      return `${once}error:${diskFault.ratio}:${diskFault.operations.join('+')}`;
     case 'slow':
       return `slow:${diskFault.operations.join('+')}:${formatDelay(diskFault.extra)}`;
   }

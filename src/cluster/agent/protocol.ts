@@ -128,7 +128,14 @@ export interface AgentCalls {
    * breakpoint, the node is suspended at the matching event. Without one, all events are recorded.
    * `takeEvents` returns the recorded events, and `unwatch` ends the watch.
    */
-  watch: { params: { readonly watchId: number; readonly breakpoint: ScopedBreakpoint | null }; result: null };
+  watch: {
+    params: {
+      readonly watchId: number;
+      readonly breakpoint: ScopedBreakpoint | null;
+      readonly peers: readonly string[];
+    };
+    result: null;
+  };
   takeEvents: { params: { readonly watchId: number }; result: readonly string[] };
   unwatch: { params: { readonly watchId: number }; result: null };
   diskReport: { params: object; result: DiskReport };

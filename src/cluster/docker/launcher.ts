@@ -34,8 +34,8 @@ export interface InterceptedSyscalls {
    */
   readonly disks: boolean;
   /**
-   * With `disks`, also writes to stdout and stderr, so that a node can be stopped at the moment
-   * when it logs a given line.
+   * With `disks`, also writes to stdout and stderr, and sends, so that a node can be stopped at the
+   * moment when it logs a given line, or sends one of a connection's first messages.
    */
   readonly output?: boolean;
   /**
@@ -184,6 +184,7 @@ const syscalls = {
   exec: ['execve', 'execveat'],
   /** Calls that write to a file descriptor. */
   writes: ['write', 'pwrite64', 'writev', 'pwritev', 'pwritev2'],
+  sends: ['sendto', 'sendmsg'],
   otherDiskCalls: [
     ...['fsync', 'fdatasync', 'truncate', 'ftruncate', 'rename', 'unlink', 'sync'],
     ...['unlinkat', 'renameat', 'fallocate', 'syncfs', 'renameat2', 'msync', 'copy_file_range'],
@@ -240,7 +241,7 @@ function buildSeccompFilter(processor: Processor, { disks, clocks, output }: Int
   const diskCalls = [
     // The file descriptors 1 and 2 are stdout and stderr.
     ...matchSyscalls(syscalls.writes, lowerHalf(0), ...when(isGreater, output ? 0 : 2, notify), allow),
-    ...matchSyscalls(syscalls.otherDiskCalls, notify),
+    ...matchSyscalls([...syscalls.otherDiskCalls, ...(output ? syscalls.sends : [])], notify),
     ...matchSyscalls(syscalls.asyncIo, failWithEnosys),
   ];
 

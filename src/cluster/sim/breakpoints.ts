@@ -41,12 +41,12 @@ export class NodeEvents {
    * Collects the events that `isKept` selects, and calls `onKept` for each. The result's `take`
    * removes and returns the events collected so far, and `end` stops collecting.
    */
-  watch(isKept: (...args: Parameters<EventListener>) => boolean, onKept?: () => void): Watch {
+  watch(isKept: (...args: Parameters<EventListener>) => boolean, onKept?: (event: string) => void): Watch {
     const events: string[] = [];
     const listener: EventListener = (when, event) => {
       if (isKept(when, event)) {
         events.push(event);
-        onKept?.();
+        onKept?.(event);
       }
     };
     this.#listeners.add(listener);

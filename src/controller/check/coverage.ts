@@ -18,8 +18,8 @@ import type { Operation } from '../../history/operation.ts';
 import { plannedCases } from '../../nemesis/hard-cases/cases.ts';
 import { isFaultStep } from '../../nemesis/player/fault-steps.ts';
 import { formatNemeses, isModule, namedCases, nemesisKinds, traitsOf } from '../../nemesis/spec.ts';
-import { injectsFaults } from '../scenarios/unavailable-faults.ts';
-import { isShrunk, machinesOf, type RunSpec } from '../spec/run-spec.ts';
+import { injectsFaults, needsPoints } from '../scenarios/unavailable-faults.ts';
+import { hasStepwiseEpisodes, isShrunk, machinesOf, type RunSpec, strikesOnePoint } from '../spec/run-spec.ts';
 
 /** The parts of a verdict that say where a run fell short of its request. */
 interface Shortfalls {
@@ -41,13 +41,13 @@ export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machi
     missingFaults: (faults) => describeMissingFaults(spec, history, faults),
     warnings: (faults) => {
       const injected = faults.map(({ nemesis }) => nemesis);
-      // Random episodes use the full rate only now and then, and each draws only a few faults.
-      const isRandom = spec.source === 'random';
-      const undrawn = requested.filter((name) => !injected.includes(name));
-      const sentences = isRandom
+      const isStepwise = hasStepwiseEpisodes(spec);
+      // A sweep says by its points what it has left out.
+      const undrawn = requested.filter((name) => spec.source === 'random' && !injected.includes(name));
+      const sentences = isStepwise
         ? episodeWarnings(spec, history, undrawn)
         : missedRateWarnings(history, spec.rate, machine);
-      const expected = isRandom ? injected : [...requested, ...injected];
+      const expected = isStepwise ? injected : [...requested, ...injected];
       return [
         ...toWarnings('coverage', [...unusedNemesisWarnings(spec), ...sentences]),
         ...coverageWarnings(expected, machinesOf(spec), faults, history, nemesisKinds),
@@ -155,27 +155,37 @@ export function checkFaults(
     return unknown(missing ?? `${formatNemeses(spec.nemeses)} was requested, but the run ended before the first fault`);
   }
   const reason = `the run had ${countFaultsAndActions(faults)}`;
-  const missed = missedCrashPoints(history);
-  return missed === null
+  const missed = strikesOnePoint(spec) ? describeMissedStrikes(history) : missedCrashPoints(history)?.reason;
+  return missed === undefined
     ? { valid: true, reason, anomalies: [] }
-    : { valid: true, reason: `${reason}, but ${missed.reason}`, hasCaveat: true, anomalies: [] };
+    : { valid: true, reason: `${reason}, but ${missed}`, hasCaveat: true, anomalies: [] };
+}
+
+function describeMissedStrikes(history: readonly Operation[]): string | undefined {
+  const outcomes = eventsOf(history, 'episode').flatMap(({ value }) => value.isReached ?? []);
+  const count = outcomes.filter((isReached) => !isReached).length;
+  return count === 0 ? undefined : `${count} of ${plural(outcomes.length, 'point')} were not reached in time`;
 }
 
 /**
  * A run must have had at least one whole random episode, hard case, crash point or strike, if it
  * asks for such.
  */
-function describeMissingFaults(
-  { nemeses, source }: RunSpec,
-  history: readonly Operation[],
-  faults: readonly FaultRecord[],
-) {
+function describeMissingFaults(spec: RunSpec, history: readonly Operation[], faults: readonly FaultRecord[]) {
+  const { nemeses, source } = spec;
   if (source === 'random' && eventsOf(history, 'episode')[0]?.value.isCutShort) {
     const hasFailed = eventsOf(history, 'not-tried').some(({ value }) => value.some(isEarlyEnd));
     return `the run ended before its first episode did${hasFailed ? '' : '; omit --time-limit, or raise it'}`;
   }
+  const played = eventsOf(history, 'episode').map(({ value }) => value);
+  const owesStrike = needsPoints(spec) || played.some(({ isReached }) => isReached !== undefined);
+  if (owesStrike && !played.some(({ isReached, isCutShort }) => isReached && !isCutShort)) {
+    return played.some(({ isReached }) => isReached === false)
+      ? 'the sweep struck no point, because no node reached one in time'
+      : 'the run ended before the sweep had finished a strike';
+  }
   const named = nemeses.flatMap(namedCases);
-  const results = eventsOf(history, 'episode').map(({ value }) => value.hardCase);
+  const results = played.map(({ hardCase }) => hardCase);
   const unplayed = named.filter((name) => !results.some((result) => result?.name === name && !result.isOutOfTime));
   if (unplayed.length > 0) {
     return `case= asks for ${formatList(unplayed)}, but there was no time for that, or no election; omit --time-limit, or raise it`;
@@ -188,7 +198,7 @@ function describeMissingFaults(
   }
   // A strike is injected when the node reaches a breakpoint, such as a certain file operation or
   // log line.
-  const needsStrike = nemeses.some((spec) => traitsOf(spec).demandsStrikes);
+  const needsStrike = nemeses.some((nemesis) => traitsOf(nemesis).demandsStrikes);
   return needsStrike && !faults.some((fault) => fault.action?.reached)
     ? 'no fault was injected during an action, because no breakpoint was reached'
     : null;

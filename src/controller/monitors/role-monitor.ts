@@ -10,6 +10,7 @@ import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { NodeStatus } from '../../system/node-status.ts';
 import type { Run } from '../run-state.ts';
+import { hasStepwiseEpisodes } from '../spec/run-spec.ts';
 import { ReactionMonitor } from './reaction-monitor.ts';
 
 /**
@@ -44,7 +45,7 @@ export function watchTriggers(cluster: Cluster, record: RecordOperation): () => 
  */
 export function watchRoles(run: Run): () => Promise<void> {
   const { groups } = run.cluster;
-  const roundMs = run.options.source === 'random' ? episodeRoundMs : undefined;
+  const roundMs = hasStepwiseEpisodes(run.options) ? episodeRoundMs : undefined;
   const windowMs = Math.max(groups.minPauseMs, roundMs ?? 0) + minPollMs;
   const reached = new Set<string>();
   const watchers = new Map<string, GroupWatcher>();

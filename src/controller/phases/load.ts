@@ -18,7 +18,7 @@ import { rulesOf } from '../kinds.ts';
 import { followVerdict } from '../monitors/verdict-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { hasSpareReplica } from '../scenarios/scenario.ts';
-import { hasLinearizableReads, isShrunk, maxLoadMs, type RunSpec } from '../spec/run-spec.ts';
+import { hasLinearizableReads, hasStepwiseEpisodes, isShrunk, maxLoadMs, type RunSpec } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
 
 /**
@@ -119,7 +119,7 @@ function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
     loadShares: loadSharesOf(options),
     service: system.failoverMs === null ? undefined : successes.forFailover(cluster.clock, system.failoverMs),
     hasLinearizableReads: hasLinearizableReads(options),
-    mayKillAll: source === 'random' || options.finalRestart === 'all',
+    mayKillAll: hasStepwiseEpisodes(options) || options.finalRestart === 'all',
     staysStuck: (isCaughtUp) => staysStuck(run, isCaughtUp),
     grace: (durationMs) => grace.sleep(run.crashes.isClusterDead && run.isDecided ? 0 : durationMs),
   };
@@ -140,6 +140,8 @@ function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
       hasSpareReplica: hasSpareReplica({ system: cluster.system, nodeCount: options.nodes.length }),
       episodeCount: options.episodes,
       overtimeMs,
+      selection: options.sweep,
+      recall: context.recall,
       remainingMs: () => countdown.remainingMs - overtimeMs,
       drawEpisode: (...args) => rulesOf(system.kind).drawEpisode(...args, cluster),
     });
@@ -150,13 +152,15 @@ const maxIdleLoadShare = 1 / 16;
 /** More requests a second would take CPU time from the other clusters on the machine. */
 const maxRealRates = { busy: 50, idle: 6 };
 
-/** Random episodes use the full rate only in the steps that need many writes. */
+/**
+ * Stepwise episodes use the full rate only in the steps that need many writes. A sweep never idles,
+ * because a strike should meet writes in flight.
+ */
 function loadSharesOf(spec: RunSpec): PlayerDeps['loadShares'] {
   const { source, rate } = spec;
   const { busy, idle } = capabilitiesOf(spec).hasVirtualTime ? { busy: rate, idle: rate } : maxRealRates;
-  return source === 'random'
-    ? { busy: Math.min(1, busy / rate), idle: Math.min(maxIdleLoadShare, idle / rate) }
-    : { busy: 1, idle: 1 };
+  const busyShare = hasStepwiseEpisodes(spec) ? Math.min(1, busy / rate) : 1;
+  return { busy: busyShare, idle: source === 'random' ? Math.min(maxIdleLoadShare, idle / rate) : busyShare };
 }
 
 /**

@@ -2,6 +2,7 @@
 //
 // - `--scenario` names it.
 // - A nemesis with `every=`, `for=` or `at=` implies `timed`, and one with `case=` `hard-cases`.
+// - `--sweep` implies `sweep`.
 // - Otherwise a single run has `standard`, and a series of seeds takes the scenarios in turn. A
 //   random choice could miss one for dozens of runs, so they form a repeating *rotation*.
 //
@@ -15,6 +16,7 @@ import { formatNemesis, namedCases, parseNemesis } from '../../nemesis/spec.ts';
 import { hasTiming } from '../../nemesis/timing.ts';
 import { kindOf } from '../../system/kind.ts';
 import { type Plan, type Scenario, type ScenarioContext, unmetNeedOf } from './scenario.ts';
+import { sweepScenario } from './sweep.ts';
 import { systemScenarios } from './system-scenarios.ts';
 import { builtInScenarios, hardCasesScenario, standard, timed } from './table.ts';
 import { availableFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
@@ -45,16 +47,20 @@ export function whyNot(scenario: Scenario, context: ScenarioContext): string | u
   const own = contextFor(scenario, context);
   const implied = impliedScenario(own);
   if (implied !== undefined && implied.scenario.name !== scenario.name) {
-    return `${formatNemesis(implied.spec)} belongs to the scenario ${implied.scenario.name}`;
+    return `${implied.setting} belongs to the scenario ${implied.scenario.name}`;
+  }
+  if (own.given.sweep !== undefined && scenario.name !== sweepScenario.name) {
+    return `--sweep belongs to the scenario ${sweepScenario.name}`;
   }
   const lacking = unmetNeedOf(scenario, own);
   return lacking && `it needs ${lacking}`;
 }
 
-function impliedScenario({ given: { nemeses = [] } }: ScenarioContext) {
+function impliedScenario({ given: { nemeses = [], sweep } }: ScenarioContext) {
   const withCase = nemeses.find((spec) => namedCases(spec).length > 0);
   const spec = withCase ?? nemeses.find(hasTiming);
-  return spec && { spec, scenario: withCase ? hardCasesScenario : timed };
+  const byNemesis = spec && { setting: formatNemesis(spec), scenario: withCase ? hardCasesScenario : timed };
+  return byNemesis ?? (sweep && { setting: '--sweep', scenario: sweepScenario });
 }
 
 /** Returns the scenario of a single run. Throws a UsageError if it does not apply. */
@@ -120,7 +126,7 @@ export function planRun(
 ): NamedPlan {
   const own = contextFor(scenario, context);
   const plan = {
-    ...scenario.plan({ ...own, turn, random: seededRandom(seed).fork('scenario') }),
+    ...scenario.plan({ ...own, turn, missing, random: seededRandom(seed).fork('scenario') }),
     scenario: scenario.name,
   };
   const unavailable = own.given.nemeses === undefined ? unavailableFaults(plan.nemeses, own.system, missing) : [];

@@ -4,8 +4,10 @@
 import type { Range } from '../../base/duration.ts';
 import type { Random } from '../../base/random.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import type { MissingFeature } from '../../cluster/features.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import type { SourceName } from '../../nemesis/sources/source.ts';
+import type { Selection } from '../../nemesis/sweep/selection.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import { kindOf } from '../../system/kind.ts';
@@ -57,7 +59,7 @@ export interface ScenarioContext extends SystemConfig {
   /**
    * The user's own settings. A plan's faults must be among `nemeses`, and fit into `timeLimitMs`.
    */
-  readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'opTimeoutMs' | 'recoveryTimeoutMs'> & {
+  readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'opTimeoutMs' | 'recoveryTimeoutMs' | 'sweep'> & {
     readonly scenario?: string | undefined;
     readonly nodeCount?: number | undefined;
     readonly nemeses?: readonly NemesisSpec[] | undefined;
@@ -69,6 +71,8 @@ export interface ScenarioRun extends ScenarioContext {
   readonly random: Random;
   /** How many lower seeds select the same scenario. A plan takes its variants in turn by this. */
   readonly turn: number;
+  /** The features for faults that this machine has turned out to lack. */
+  readonly missing: readonly MissingFeature[];
 }
 
 /** A number of clients: `10`, or `2n` for two per node. */
@@ -87,6 +91,7 @@ interface Settings {
   readonly recoveryTimeoutMs?: number;
   readonly finalRestart?: 'all' | 'none';
   readonly latencyUs?: Partial<Latencies>;
+  readonly sweep?: Selection;
 }
 
 /** The faults and load of one run. The user's own settings override the load. */

@@ -8,35 +8,16 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { casesOf } from '../../nemesis/hard-cases/cases.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { getNemesisKind, traitsOf } from '../../nemesis/spec.ts';
-import { existingNodesOf } from '../../system/image.ts';
 import type { SystemKind } from '../../system/kind.ts';
 import { commonRules, rulesOf } from '../kinds.ts';
-import {
-  allowedActions,
-  allowedDamage,
-  allowedFaults,
-  allows,
-  allowsThreadPauses,
-  mayUse,
-  withNemesisOptions,
-  withOneUpgrade,
-} from './allowed-faults.ts';
+import { allowedDamage, allowedFaults, allows, mayUse, withNemesisOptions, withOneUpgrade } from './allowed-faults.ts';
 import { mixed } from './mixed.ts';
 import { longOutageScenario, overlapScenario } from './overlap.ts';
 import { mayResize, otherNodeCount } from './random.ts';
-import { hasStatus, need, needsReplicas, needsStatus, type Scenario, type ScenarioContext } from './scenario.ts';
+import { hasStatus, need, needsReplicas, type Scenario, type ScenarioContext } from './scenario.ts';
 import { repeatSchedule } from './schedules.ts';
-import {
-  catchUp,
-  catchUpPeriodS,
-  crashes,
-  crashPoints,
-  fullSpeed,
-  interruptedActions,
-  partitions,
-  pauses,
-  threadPauses,
-} from './timed.ts';
+import { actionsScenario, crashPointsScenario, sweepScenario, threadPausesScenario } from './sweep.ts';
+import { catchUp, catchUpPeriodS, crashes, fullSpeed, partitions, pauses } from './timed.ts';
 
 /** Every nemesis and hard case gets its turn even after this time, unless the user sets a limit. */
 const minStandardMs = 20_000;
@@ -105,13 +86,7 @@ export const hardCasesScenario: Scenario = {
 
 const afterRandom: readonly Scenario[] = [
   longOutageScenario,
-  {
-    name: 'actions',
-    summary: 'crashes, pauses and full disks at the file operations and log lines of actions',
-    needs: [need('a system with `actions`, and the nemesis action', (context) => allowedActions(context).length > 0)],
-    weights: { virtual: 2, real: 1 },
-    plan: interruptedActions,
-  },
+  actionsScenario,
   {
     name: 'mixed',
     summary: 'a random subset of the faults, each on a random timer',
@@ -147,31 +122,10 @@ const afterRandom: readonly Scenario[] = [
     weights: { real: 1 },
     plan: catchUp,
   },
-  {
-    name: 'crash-points',
-    summary: '30 power cuts of all nodes: before the 1st disk call after a write, the 2nd…',
-    needs: [need('the nemesis power or kill without options', mayCrashAll)],
-    weights: { real: ({ system, nodeCount }) => Number((system.minNodes ?? nodeCount) < nodeCount) },
-    plan: crashPoints,
-  },
-  {
-    name: 'thread-pauses',
-    summary: 'single threads pause while the leadership keeps moving',
-    needs: [
-      needsReplicas,
-      needsStatus,
-      // To pause a thread, the harness wraps the node's program and intercepts its system calls.
-      need(
-        'containers that the run creates in Docker',
-        (context) =>
-          capabilitiesOf(context).runsProcesses && !context.onKubernetes && existingNodesOf(context.system) === null,
-      ),
-      need('the nemesis pause', allowsThreadPauses),
-    ],
-    weights: { real: 1 },
-    plan: threadPauses,
-  },
+  crashPointsScenario,
+  threadPausesScenario,
   hardCasesScenario,
+  sweepScenario,
 ];
 
 const beforeRandom: readonly Scenario[] = [

@@ -2,12 +2,11 @@
 // lucky timing. The nemesis options `at`, `every` and `for` are in seconds unless they name a unit.
 
 import { nodeNames } from '../../base/node-names.ts';
-import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { commonRules } from '../kinds.ts';
-import { allowedActions, allows, plainActions, withNemesisOptions } from './allowed-faults.ts';
+import { allows, plainActions } from './allowed-faults.ts';
 import type { Plan, ScenarioRun } from './scenario.ts';
 import { oneShotSchedule, repeatSchedule } from './schedules.ts';
 
@@ -88,51 +87,6 @@ export function catchUp(run: ScenarioRun): Plan {
     ];
   }).flat();
   return { source: 'timed', nemeses, timeLimitMs, rate: 400, readers: { perNode: 6 } };
-}
-
-const crashPointCount = 30;
-/** The time limit can be generous, because the run ends after its last crash point. */
-const maxCrashPointMs = 30_000;
-
-/**
- * Plans crashes of the smallest allowed cluster, where replicas are least able to mask a loss. Disk
- * calls are counted from the moment when all nodes have acknowledged a new write. The first power
- * cut comes just before call 1, the second just before call 2, and so on.
- */
-export function crashPoints(run: ScenarioRun): Plan {
-  const { system, given } = run;
-  const { minNodes } = system;
-  const mayShrink = minNodes !== undefined && given.nodeCount === undefined && existingNodesOf(system) === null;
-  return {
-    source: 'crash-points',
-    nemeses: [
-      allows(run, 'power') ? nemesisSpec('power', { target: 'all', call: 1 }) : nemesisSpec('kill', { target: 'all' }),
-    ],
-    episodes: crashPointCount,
-    timeLimitMs: crashPointCount * maxCrashPointMs,
-    ...(mayShrink && { nodeCount: minNodes }),
-  };
-}
-
-/**
- * Plans pauses of single threads while the leadership keeps moving, so that pauses coincide with
- * role changes. A pause outlasts a typical election timeout, so the thread wakes in a later term.
- */
-export function threadPauses(run: ScenarioRun): Plan {
-  const { timeLimitMs = 90_000 } = run.given;
-  const elections = allows(run, 'transfer')
-    ? nemesisSpec('transfer', { hops: 1, ...repeatSchedule(run, 0.3, 0.1) })
-    : nemesisSpec('partition', { shape: 'isolate-leader', ...repeatSchedule(run, 6, 3) });
-  const pause = nemesisSpec('pause', { method: 'thread', target: 'one', ...repeatSchedule(run, 5, 4) });
-  return { source: 'timed', nemeses: allows(run, elections.name) ? [elections, pause] : [pause], timeLimitMs };
-}
-
-/** Plans operator actions in quick succession, which short faults interrupt. */
-export function interruptedActions(run: ScenarioRun): Plan {
-  // A real cluster gets a high rate, so that writes are in flight during a brief action.
-  const load = capabilitiesOf(run).hasVirtualTime ? { timeLimitMs: 20_000 } : { timeLimitMs: 90_000, rate: 500 };
-  const nemeses = allowedActions(run).map((spec) => withNemesisOptions(spec, repeatSchedule(run, 0.5, 0.1)));
-  return { source: 'timed', nemeses, ...load };
 }
 
 /** Adds the faults of the dependencies, and the operator's actions. */

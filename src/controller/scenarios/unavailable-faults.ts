@@ -74,16 +74,24 @@ export function unavailableFaults(
 }
 
 /**
- * Whether a run's random episodes should crash replicas at breakpoints. That needs the launcher,
- * which only the containers that the harness creates in Docker have by default.
+ * Whether a run is a sweep that has nothing to do without breakpoints. A crash of all nodes at any
+ * event can come at once instead.
+ */
+export function needsPoints({ source, sweep }: RunSpec): boolean {
+  return source === 'sweep' && !(sweep?.point?.event === '*' && sweep.strikes?.includes('crash-all'));
+}
+
+/**
+ * Whether a run's episodes should crash nodes at breakpoints, if it can have those. They need the
+ * launcher, which only the containers that the harness creates in Docker have by default.
  */
 export function crashesAtBreakpoints(run: RunSpec, system: SystemDefinition): boolean {
   const { source, kubernetes, nemeses } = run;
-  const isAboutReplicas = source === 'random' && run.system.kind === 'replicated';
+  const mayCrash = source === 'sweep' ? !needsPoints(run) : source === 'random' && run.system.kind === 'replicated';
   const hasCrashes = nemeses
     .flatMap((spec) => stepsOf(spec, system))
     .some((kind) => ['kill', 'cut-power'].includes(kind));
-  return isAboutReplicas && hasCrashes && kubernetes === undefined && existingNodesOf(system) === null;
+  return mayCrash && hasCrashes && kubernetes === undefined && existingNodesOf(system) === null;
 }
 
 /**

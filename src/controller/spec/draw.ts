@@ -7,7 +7,7 @@ import { UsageError } from '../../base/errors.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { NamedPlan } from '../../controller/scenarios/choice.ts';
 import { plainOptions } from '../../controller/spec/run-options.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { hasStepwiseEpisodes, type RunSpec } from '../../controller/spec/run-spec.ts';
 import { traitsOf } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
@@ -108,7 +108,7 @@ function drawForCluster(request: RunRequest, context: ScenarioContext, plan: Pla
     nemeses,
     traits: nemeses.map(traitsOf),
     options,
-    hasShortFaults: plan.source === 'random' || plan.source === 'overlap',
+    hasShortFaults: hasStepwiseEpisodes(plan) || plan.source === 'overlap',
     operations: plan.episodes === undefined ? (drawnRate * timeLimitMs) / 1000 : plan.episodes * operationsPerEpisode,
     // The number of concurrent operations is their rate times their duration, which is up to one
     // round trip and one disk sync. Index 1 is the maximum of a latency range.

@@ -32,7 +32,7 @@ import { rulesOf } from '../kinds.ts';
 import { finalPowerCutOf, survivesFullRestart } from '../scenarios/allowed-faults.ts';
 import { contextFor, type NamedPlan, planRun, rotationOf, scenarioOf, turnOf } from '../scenarios/choice.ts';
 import type { ClientCount, ScenarioContext } from '../scenarios/scenario.ts';
-import { injectsFaults, noteMissingBreakpoints } from '../scenarios/unavailable-faults.ts';
+import { injectsFaults, needsPoints, noteMissingBreakpoints } from '../scenarios/unavailable-faults.ts';
 import { checkSystem } from './check-system.ts';
 import { drawSpec } from './draw.ts';
 import { defaultLatencyUs, plainOptions, runOptions } from './run-options.ts';
@@ -99,7 +99,10 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
 export function resolveInRotation(request: RunRequest, seed: number, missing: readonly MissingFeature[] = []): RunSpec {
   const rotation = rotationOf(scenarioContext(request));
   const spec = resolveSpec({ ...request, scenario: rotation.at((seed - 1) % rotation.length)! }, seed, missing);
-  return spec.unavailableFaults && !injectsFaults(spec.nemeses) ? resolveSpec(request, seed, missing) : spec;
+  const lacksPoints = needsPoints(spec) && missing.some(({ feature }) => feature === 'launcher');
+  return lacksPoints || (spec.unavailableFaults && !injectsFaults(spec.nemeses))
+    ? resolveSpec(request, seed, missing)
+    : spec;
 }
 
 function givenOf(request: RunRequest): Pick<RunSpec, 'given'> {

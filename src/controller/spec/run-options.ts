@@ -30,6 +30,7 @@ import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
 import { type FaultInput, parseFault } from '../../nemesis/fault-input.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { formatNemeses, parseNemesis } from '../../nemesis/spec.ts';
+import { selectionType } from '../../nemesis/sweep/selection.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
@@ -321,6 +322,12 @@ export const plainOptions = {
     type: choiceType(['all', 'none']),
     description: 'whether to end by restarting all nodes and reading again',
     defaultDescription: 'all if the system is expected to survive that, or else none',
+  },
+  sweep: {
+    name: 'sweep',
+    group: 'Faults and checks',
+    type: selectionType,
+    description: 'sweep only these causes and strikes, or one point, as in cause=lag:strike=kill+power',
   },
   kubernetes: {
     name: 'kubernetes',

@@ -33,7 +33,7 @@ export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>)
 
 /** The limit on a load with overtime, so that a run fits into five minutes. */
 const maxOvertimeLoadMs = 240_000;
-const typicalEpisodeMs = { random: 10_000, other: 2000 };
+const typicalEpisodeMs = { stepwise: 10_000, other: 2000 };
 
 /** Returns the longest time for which clients and faults may run. */
 export function maxLoadMs({ timeLimitMs, allowsOvertime }: RunSpec): number {
@@ -41,9 +41,23 @@ export function maxLoadMs({ timeLimitMs, allowsOvertime }: RunSpec): number {
 }
 
 /** Estimates how long the load lasts. With a number of episodes, the time limit is only a bound. */
-export function expectedLoadMs({ timeLimitMs, episodes, source }: RunSpec): number {
-  const episodeMs = typicalEpisodeMs[source === 'random' ? source : 'other'];
+export function expectedLoadMs({ timeLimitMs, episodes, source, sweep }: RunSpec): number {
+  const episodeMs =
+    typicalEpisodeMs[hasStepwiseEpisodes({ source }) && sweep?.point?.nth !== 'each' ? 'stepwise' : 'other'];
   return episodes === undefined ? timeLimitMs : Math.min(timeLimitMs, episodes * episodeMs);
+}
+
+/**
+ * Whether the run's episodes name roles, and say when clients should write. Such a run uses its
+ * full rate only now and then, and may not get to each of its nemeses.
+ */
+export function hasStepwiseEpisodes({ source }: Pick<RunSpec, 'source'>): boolean {
+  return source === 'random' || source === 'sweep';
+}
+
+/** Whether a sweep is told its point, and so neither searches for points nor remembers any. */
+export function strikesOnePoint({ sweep }: RunSpec): boolean {
+  return sweep?.point !== undefined;
 }
 
 /** Whether a read must see every write that was acknowledged before it. */

@@ -11,6 +11,7 @@ import { casesOf, lendsFaults, plannedCases } from '../../nemesis/hard-cases/cas
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { isFaultStep, stepsOf } from '../../nemesis/player/fault-steps.ts';
 import { createNemesis, formatNemesis, getNemesisKind, namedCases, traitsOf } from '../../nemesis/spec.ts';
+import { sweepStepsOf } from '../../nemesis/sweep/repertoire.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { clientPrograms } from '../../system/client-program.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
@@ -96,7 +97,7 @@ export function validateNemeses(spec: RunSpec, definitions: Definitions): void {
 /** Stored episodes may come from anyone, and must not get a correct system blamed. */
 function validatePlannedEpisodes(spec: RunSpec, system: SystemDefinition, { userNemeses }: Definitions): void {
   const { nemeses, plannedEpisodes = [] } = spec;
-  const isAllowed = (step: EpisodeStep, { focus, group = wholeCluster }: Episode): boolean => {
+  const isAllowed = (step: EpisodeStep, { focus, group = wholeCluster, sweep }: Episode): boolean => {
     const aimed = nemeses.filter(({ name, options }) =>
       mayAimAt(group, getNemesisKind(name, userNemeses), options, system),
     );
@@ -113,11 +114,13 @@ function validatePlannedEpisodes(spec: RunSpec, system: SystemDefinition, { user
       default: {
         // A correct system can lose data if several nodes are wiped.
         const { kind, target } = step;
-        const hasNemesis = (kind: FaultStepKind) => aimed.some((each) => stepsOf(each, system).includes(kind));
+        const hasNemesis = (kind: FaultStepKind) =>
+          aimed.some((each) => (sweep ? sweepStepsOf : stepsOf)(each, system).includes(kind));
         const hasFocus =
           focus !== undefined &&
           (spec.nodes.length > 2 || group !== wholeCluster || !['leader', 'follower'].includes(focus.role));
-        return !isFaultStep(kind) || (hasFocus && hasNemesis(kind) && (kind !== 'replace' || target === 'focus'));
+        const isAimed = hasFocus || (sweep !== undefined && kind !== 'replace' && kind !== 'toggle-member');
+        return !isFaultStep(kind) || (isAimed && hasNemesis(kind) && (kind !== 'replace' || target === 'focus'));
       }
     }
   };

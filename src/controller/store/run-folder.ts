@@ -47,7 +47,17 @@ export interface TestRecord extends StoredTestRecord {
 
 /** Returns the options with which to reproduce a run. */
 export function specToRepeat({ options, ending }: Pick<TestRecord, 'options' | 'ending'>): RunSpec {
-  return { ...options, timeLimitMs: ending?.timeLimitMs ?? options.timeLimitMs };
+  if (ending?.sweep === undefined) {
+    return { ...options, timeLimitMs: ending?.timeLimitMs ?? options.timeLimitMs };
+  }
+  // Without a time limit, the run ends after its strikes.
+  const keys = options.given.options.filter((key) => key !== 'sweep' && key !== 'timeLimitMs');
+  return {
+    ...options,
+    scenario: 'sweep',
+    sweep: ending.sweep,
+    given: { ...options.given, options: [...keys, 'sweep'] },
+  };
 }
 
 const maxFolderAttempts = 100;

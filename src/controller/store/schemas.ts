@@ -5,6 +5,7 @@ import * as v from 'valibot';
 import type { EntriesOf } from '../../base/stored-format.ts';
 import { validitySchema } from '../../checker/result-shape.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { selectionType } from '../../nemesis/sweep/selection.ts';
 import type { TargetFailure } from '../recurrence.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 import type { RunSize } from './shrink-record.ts';
@@ -90,6 +91,8 @@ export const testRecordSchema = v.object({
       interrupted: v.boolean(),
       /** The time limit for reproducing the run, if it failed long before its own. */
       timeLimitMs: v.exactOptional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
+      /** The value of `--sweep` that leads straight to the failure of a sweep in containers. */
+      sweep: v.exactOptional(selectionType.value),
     }),
   ),
 });

@@ -41,13 +41,14 @@ import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { longRunMs } from '../monitors/verdict-monitor.ts';
 import { mayHaveSecrets, operationRedactor, redactResults, withRunSecrets } from '../redaction.ts';
 import { executeRun } from '../run.ts';
-import type { Phase, RunStart } from '../run-context.ts';
+import type { Phase, RunContext, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
-import { withTimeLimit } from '../spec/command.ts';
+import { restoreCommand, withTimeLimit } from '../spec/command.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import { describeDuration, describeNodes, type RunSpec } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
 import { validateSpec } from '../spec/validate-spec.ts';
+import { selectionOfFailure } from '../swept.ts';
 import { versions } from '../versions.ts';
 import { fetchLostWrites, storeLostWrites } from './lost-writes.ts';
 import { historyFormat } from './migrations/events.ts';
@@ -57,6 +58,7 @@ import {
   removeIfEmpty,
   replayCommandOf,
   runFiles,
+  specToRepeat,
   type TestRecord,
   writeResults,
   writeTestRecord,
@@ -77,6 +79,7 @@ export interface StoredRunRequest extends Definitions {
   readonly scenarioPeriod?: TestRecord['scenarioPeriod'];
   /** Whether the run replays an earlier one. A replay does not update the link `runs/latest`. */
   readonly isReplay?: boolean;
+  readonly recall?: RunContext['recall'];
   readonly runsDirectory: string;
   readonly interrupt: Interrupt;
   /**
@@ -183,8 +186,15 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
     : {};
 
   const historySha256 = recorder.historySha256();
-  const ending = { historySha256, interrupted: interrupt.requested, ...shorterTimeLimit(request, recorder.anomalies) };
-  const command = withTimeLimit(recorder.test.command, ending.timeLimitMs);
+  // A simulation repeats exactly, and a replay has no command but `replay`.
+  const isRepeatable = capabilitiesOf(options).isDeterministic || options.plannedEpisodes !== undefined;
+  const sweep = isRepeatable ? undefined : selectionOfFailure(options, operations, results);
+  const shortcut = sweep === undefined ? shorterTimeLimit(request, recorder.anomalies) : { sweep };
+  const ending: TestRecord['ending'] = { historySha256, interrupted: interrupt.requested, ...shortcut };
+  const command =
+    sweep === undefined
+      ? withTimeLimit(recorder.test.command, ending.timeLimitMs)
+      : restoreCommand(specToRepeat({ ...recorder.test, ending }), recorder.test.command);
   const test: TestRecord = { ...recorder.test, ...environmentOf(options), command, ending };
   const run = { folder, detached, test, results, operations, observer: system.observer, historySha256, failure };
   try {
@@ -273,6 +283,7 @@ async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: 
     options,
     definitions: request,
     cluster,
+    recall: request.recall,
     interrupt,
     record: recorder.record,
     history: () => recorder.unredacted,

@@ -12,11 +12,9 @@
 import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { shortenError } from '../../base/error-text.ts';
-import { messageOf } from '../../base/errors.ts';
-import { nowMs, sleep, withTimeout } from '../../base/ports/clock.ts';
+import { nowMs, sleep } from '../../base/ports/clock.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
-import { isRefused, TestedNode } from '../../system/tested-node.ts';
 import { waitForBreakpoint } from '../breakpoint-wait.ts';
 import { disk } from '../faults/disk.ts';
 import { kill } from '../faults/kill.ts';
@@ -26,6 +24,7 @@ import type { Evidence, Fault, TargetOf } from '../nemesis.ts';
 import { nodeList, nodeOf } from '../targets.ts';
 import { actionLogOf } from './action-log.ts';
 import { innerFaults, isCrash, pointsOf, roles } from './action-points.ts';
+import { callAction } from './call.ts';
 
 export function targetSchema(cluster: Cluster) {
   const node = nodeOf(cluster);
@@ -44,7 +43,6 @@ export type ActionTarget = TargetOf<typeof targetSchema>;
 /** A fault in the middle of an action, injected when a node reaches a breakpoint. */
 type Strike = NonNullable<ActionTarget['strike']>;
 
-const minTimeoutMs = 10_000;
 /** How long a rehearsal records before the action, to learn which events occur without it. */
 const baselineMs = 400;
 /** How long events are still watched after an action's response, since its work may continue. */
@@ -62,24 +60,6 @@ async function runAction({ action, node, role }: ActionTarget, cluster: Cluster)
     .calls.getOrInsert(action, [])
     .push({ node, role, hasSucceeded: failure === null });
   return failure?.message ?? null;
-}
-
-/** Resolves to null on success. `isDeclined` marks a refusal that the system declares normal. */
-export async function callAction(
-  action: string,
-  node: string,
-  cluster: Cluster,
-): Promise<{ readonly message: string; readonly isDeclined: boolean } | null> {
-  const run = present(nodeActionsOf(cluster.system).get(action), 'the system has this action');
-  const timeoutMs = Math.max(minTimeoutMs, cluster.system.failoverMs ?? 0);
-  const call = async () => run(new TestedNode(node, cluster, timeoutMs), cluster.plan);
-  try {
-    await withTimeout(cluster.clock, timeoutMs, call());
-    return null;
-  } catch (thrown) {
-    const message = shortenError(messageOf(thrown));
-    return { message, isDeclined: isRefused(thrown) && thrown.code === 'declined' };
-  }
 }
 
 function evidenceOf({ action, node }: ActionTarget, error: string | null): Evidence {
@@ -117,14 +97,13 @@ async function rehearse(target: ActionTarget, cluster: Cluster): Promise<string 
 
   const before = await takeAfter(baselineMs);
   const error = await runAction(target, cluster);
-  const during = await takeAfter(0);
-  const after = await takeAfter(error === null ? followUpMs : 0);
+  const during = await takeAfter(error === null ? followUpMs : 0);
   await Promise.all(watches.map((watch) => watch.end()));
 
   if (error === null) {
     pointsOf(cluster, action).learn(
       target.role,
-      watches.map((_, i) => ({ before: before[i]!, during: during[i]!, after: after[i]! })),
+      watches.map((_, i) => ({ before: before[i]!, during: during[i]! })),
     );
   }
   return error;
@@ -191,7 +170,6 @@ function atBreakpoint(inner: Fault, target: ActionTarget, { fault, node, ...brea
       { ...breakpoint, trigger, onReached },
       () => nowMs(cluster.clock) > endMs,
     );
-    pointsOf(cluster, target.action).recordReached(target.role, reached !== null);
     const injected = await onReached();
     const outcome = response?.evidence ?? [`${target.node}: ${target.action} was still running`];
     const place =

@@ -14,7 +14,7 @@ import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
 import { observerHooksOf } from '../../system/observer.ts';
-import { defineKind, type Evidence, type Fault } from '../nemesis.ts';
+import { defineKind, type Evidence, type Fault, type TargetOf } from '../nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { hitting, nodeChooser, onNodes, randomTargetOption, targetOption } from '../targets.ts';
 import { createFileDamage, damageChooser, damageSchema, damageTypes, validateDamage } from './file-damage.ts';
@@ -44,6 +44,8 @@ const impairmentSchema = (cluster: Cluster) =>
     fault: v.picklist(allFaultTypes),
     delayMs: v.optional(v.number(), defaultDelayMs),
     flips: v.optional(v.array(bitFlip), []),
+    /** Only the next call that a full or faulty disk would fail does so. */
+    isOnce: v.optional(v.literal(true)),
   });
 
 /** The nemesis that makes disks slow, full or faulty, or flips a bit in previously written data. */
@@ -106,11 +108,11 @@ export const disk = defineKind({
     if ('files' in target) {
       return createFileDamage(target, cluster);
     }
-    const { fault, nodes, delayMs, flips } = target;
+    const { fault, nodes, flips } = target;
     if (fault === 'rollback') {
       return createRollback(present(nodes[0], 'a rollback has a target'), cluster);
     }
-    return fault === 'bitflip' ? createBitFlips(nodes, flips, cluster) : createIoFault(fault, nodes, delayMs, cluster);
+    return fault === 'bitflip' ? createBitFlips(nodes, flips, cluster) : createIoFault(fault, target, cluster);
   },
   // Many programs store nothing. One whose observer can corrupt its data does.
   isSwarmDefault: (system) => observerHooksOf(system).corruption !== undefined,
@@ -128,18 +130,19 @@ function impairmentName(faultName: string, nodeIndex: number): string {
 
 type IoFaultType = Exclude<(typeof faultTypes)[number], 'bitflip'>;
 
-/**
- * Returns the disk settings that produce the given fault. `delayMs` is the mean sync delay on a
- * slow disk, in milliseconds.
- */
-function toDiskFault(fault: IoFaultType, delayMs: number): DiskFault {
+type Impairment = TargetOf<typeof impairmentSchema>;
+
+/** Returns the disk settings that produce a fault. `delayMs` is a slow disk's mean sync delay. */
+function toDiskFault(fault: IoFaultType, { delayMs, isOnce }: Impairment): DiskFault {
   switch (fault) {
     case 'slow':
       return { kind: 'slow', operations: ['fdatasync', 'sync-directory'], extra: exponentialDelay(delayMs) };
     case 'full':
-      return { kind: 'full' };
+      return { kind: 'full', isOnce };
     case 'eio':
-      return { kind: 'error', code: 'EIO', ratio: 0.5, operations: ['write', 'fdatasync', 'read'] };
+      return isOnce
+        ? { kind: 'error', code: 'EIO', ratio: 1, operations: ['write', 'fdatasync', 'sync-directory'], isOnce }
+        : { kind: 'error', code: 'EIO', ratio: 0.5, operations: ['write', 'fdatasync', 'read'] };
   }
 }
 
@@ -147,12 +150,16 @@ function toDiskFault(fault: IoFaultType, delayMs: number): DiskFault {
  * Creates a fault that makes some nodes' disks slow, full or faulty. Exiting on a disk error is
  * correct behavior, and a node that does so is restarted when the fault ends.
  */
-function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: number, cluster: Cluster): Fault {
+function createIoFault(fault: IoFaultType, target: Impairment, cluster: Cluster): Fault {
+  const { nodes, isOnce } = target;
+  const verbs = isOnce
+    ? { full: 'refuse space to one call of', eio: 'cause an I/O error in one call of' }
+    : { full: 'fill the disk of', eio: 'cause I/O errors on the disk of' };
   const disks = present(cluster.disks, 'the backend supports this fault');
   const before = new Map<string, DiskCounters>();
   return {
     description: `${fault} on ${nodes.join(' ')}`,
-    verb: { slow: 'slow down the disk of', full: 'fill the disk of', eio: 'cause I/O errors on the disk of' }[fault],
+    verb: fault === 'slow' ? 'slow down the disk of' : verbs[fault],
     effects: [{ kind: fault === 'slow' ? 'slow-disk' : 'faulty-disk', nodes }],
     ...hitting(cluster, nodes),
 
@@ -160,7 +167,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
       // Nothing is awaited in between, because a simulated node waits at a breakpoint only so long.
       const baselines = nodes.map((node) => disks.counters(node));
       const impairments = nodes.map((node, index) =>
-        disks.impair(impairmentName(name, index), node, toDiskFault(fault, delayMs)),
+        disks.impair(impairmentName(name, index), node, toDiskFault(fault, target)),
       );
       await Promise.all([...baselines, ...impairments]);
       for (const [index, node] of nodes.entries()) {

@@ -32,7 +32,11 @@ export const pause = defineKind({
   target: (cluster) =>
     v.variant('method', [
       v.object({ method: v.picklist(methods), nodes: nodeList(cluster) }),
-      v.object({ method: v.literal('thread'), nodes: nodeList(cluster), line: v.pipe(v.number(), v.minValue(1)) }),
+      v.object({
+        method: v.literal('thread'),
+        nodes: nodeList(cluster),
+        line: v.optional(v.pipe(v.number(), v.minValue(1))),
+      }),
     ]),
   create: (options, context) => {
     const choose = nodeChooser(options, 'pause', context);

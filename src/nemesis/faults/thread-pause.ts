@@ -4,7 +4,8 @@
 //
 // At a random instant, nearly every thread is idle. But programs log when their state changes, so
 // the thread is stopped at one of the node's next log lines. A node that logs too little is stopped
-// at its next intercepted system call of any kind, which is usually a file operation.
+// at its next intercepted system call of any kind, which is usually a file operation. A target
+// without `line` stops that at once, and so takes over the thread that waits at a breakpoint.
 
 import { shortenError } from '../../base/error-text.ts';
 import { UsageError } from '../../base/errors.ts';
@@ -34,7 +35,10 @@ export function validateThreadPause({ options: { method } }: NemesisSpec, run: R
   }
 }
 
-export function createThreadPause(target: { nodes: readonly string[]; line: number }, cluster: Cluster): Fault {
+export function createThreadPause(
+  target: { nodes: readonly string[]; line?: number | undefined },
+  cluster: Cluster,
+): Fault {
   const { breakpoints, clock } = cluster;
   const { nodes, line: nth } = target;
   const holdThread = requirePort(breakpoints?.holdThread, 'pause single threads', 'docker');
@@ -49,13 +53,15 @@ export function createThreadPause(target: { nodes: readonly string[]; line: numb
     return heldAt.get(node) ?? null;
   };
   const hold = async (node: string): Promise<void> => {
-    let watch = await holdThread(node, { event: 'log *', nth });
-    const deadline = deadlineAfter(clock, lineTimeoutMs);
-    if ((await pollUntil(clock, pollIntervalMs, deadline, () => poll(node, watch))) === null) {
+    if (nth !== undefined) {
+      const watch = await holdThread(node, { event: 'log *', nth });
+      const deadline = deadlineAfter(clock, lineTimeoutMs);
+      if ((await pollUntil(clock, pollIntervalMs, deadline, () => poll(node, watch))) !== null) {
+        return void watches.set(node, watch);
+      }
       await watch.end();
-      watch = await holdThread(node, { event: '*' });
     }
-    watches.set(node, watch);
+    watches.set(node, await holdThread(node, { event: '*' }));
   };
   const release = async ([node, watch]: [string, Watch]): Promise<void> => {
     await poll(node, watch);

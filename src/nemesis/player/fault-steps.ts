@@ -100,12 +100,21 @@ export const faultStepTable: Readonly<Record<FaultStepKind, StepDefinition>> = {
       return nodes.map((node) => ({ action, node, role: node === leader ? 'leader' : 'follower' }));
     },
   },
+
+  // A simulated node has no threads, so all of it waits.
+  'hold-thread': onNodes('pause', 'slow', { method: 'thread' }, ({ cluster }) =>
+    cluster.breakpoints?.holdThread ? {} : { method: cluster.pauseMethods[0] },
+  ),
+  'refuse-space': onNodes('disk', 'slow', { fault: 'full' }, () => ({ isOnce: true })),
+  'fail-call': onNodes('disk', 'slow', { fault: 'eio' }, () => ({ isOnce: true })),
 };
 
+/** The steps that only make sense while a node waits at a point. */
+const pointSteps: readonly FaultStepKind[] = ['hold-thread', 'refuse-space', 'fail-call'];
 const serviceSteps: readonly FaultStepKind[] = ['refuse', 'deploy'];
 /** The steps that the grammar for each kind of system draws. */
 export const stepsByKind: Readonly<Record<SystemKind, readonly FaultStepKind[]>> = {
-  replicated: faultSteps.filter((kind) => !serviceSteps.includes(kind)),
+  replicated: faultSteps.filter((kind) => !serviceSteps.includes(kind) && !pointSteps.includes(kind)),
   service: ['isolate', 'kill', 'terminate', 'cut-power', 'pause', 'slow-links', 'reset-connections', ...serviceSteps],
 };
 
@@ -114,8 +123,12 @@ export const stepsByKind: Readonly<Record<SystemKind, readonly FaultStepKind[]>>
  * `kill:signal=term` allows only `terminate`, and `kill:target=one` allows nothing.
  * `group=` only says in which episodes they may be.
  */
-export function stepsOf({ name, options }: NemesisSpec, system: SystemDefinition): readonly FaultStepKind[] {
-  return stepsByKind[kindOf(system)].filter((kind) => {
+export function stepsOf(
+  { name, options }: NemesisSpec,
+  system: SystemDefinition,
+  kinds = stepsByKind[kindOf(system)],
+): readonly FaultStepKind[] {
+  return kinds.filter((kind) => {
     const step = faultStepTable[kind];
     const honoursOptions = Object.entries(options).every(
       ([option, value]) => option === 'group' || step.options?.[option] === value,

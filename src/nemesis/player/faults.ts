@@ -50,6 +50,7 @@ export class ActiveFaults {
   /** The faults whose healing has not begun, oldest first. */
   readonly #active = new Set<ActiveFault>();
   #injectingCount = 0;
+  #healingCount = 0;
   /** The start counts of each stop's nodes when it was injected, until its healing is complete. */
   readonly #startCounts = new Map<ActiveFault, readonly number[]>();
   /** Times the faults that end by themselves. */
@@ -67,6 +68,10 @@ export class ActiveFaults {
   /** Whether an injection or a request is in progress. */
   get isBusy(): boolean {
     return this.#injectingCount > 0;
+  }
+
+  get isHealing(): boolean {
+    return this.#healingCount > 0;
   }
 
   /**
@@ -164,10 +169,12 @@ export class ActiveFaults {
 
   async #heal(active: ActiveFault): Promise<void> {
     const { name, nemesis, fault, injected } = active;
+    this.#healingCount++;
     await injected;
     this.#record('invoke', `stop-${nemesis}`, name, {});
     const evidence = await fault.heal(name);
     this.#record('info', `stop-${nemesis}`, name, evidence);
+    this.#healingCount--;
     this.#startCounts.delete(active);
     this.hasFailedToHeal ||= evidence.stillActive === true;
   }

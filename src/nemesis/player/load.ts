@@ -3,7 +3,9 @@
 import { plural } from '../../base/format.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { RoleStep } from '../../history/episode.ts';
+import { callOnNode } from '../actions/call.ts';
 import type { PlayerDeps } from '../ports.ts';
+import type { Countdown } from './countdown.ts';
 import type { Roles } from './roles.ts';
 import type { Timeout, Watch } from './watch.ts';
 
@@ -11,6 +13,10 @@ const maxWritesPerStep = 8;
 const maxRequestsPerStep = 20;
 /** A flood should outrun the entries that a system keeps behind its snapshot. */
 const floodWrites = { min: 80, max: 180 };
+/** The longest time that a flood or ballast of a given amount may take. */
+const maxFloodMs = 90_000;
+/** Few servers accept a megabyte in one request. */
+const ballastBytesPerCall = 256 * 1024;
 /** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
 const maxWritesPerSnapshot = 150;
 /** Half of the time after which the healing of a change of members is given up. */
@@ -24,6 +30,8 @@ export class EpisodeLoad {
   readonly #watch: Watch;
   readonly #roles: Roles;
   #allowed: Allowed = 'all';
+  /** A flood goes on only while this is the same as at its start. */
+  #interruptions = 0;
 
   constructor(deps: PlayerDeps, watch: Watch, roles: Roles) {
     this.#deps = deps;
@@ -113,6 +121,32 @@ export class EpisodeLoad {
     return this.#roles.owesProgress && this.awaitWrite();
   }
 
+  /** Ends the flood or ballast that is in progress, if it has an `amount`. */
+  interrupt(): void {
+    this.#interruptions++;
+  }
+
+  /** Writes `amount` bytes through the leader, and stops at an error. */
+  async writeBallast({ amount = 0 }: RoleStep, countdown: Countdown): Promise<string | null> {
+    const { cluster } = this.#deps;
+    const { ballast } = cluster.system;
+    const node = (await this.#roles.findLeader())?.node ?? this.#roles.present[0];
+    if (ballast === undefined || node === undefined) {
+      return null;
+    }
+    const interruptions = this.#interruptions;
+    const endNs = this.#watch.nowNs() + maxFloodMs * 1e6;
+    const mayGoOn = () => interruptions === this.#interruptions && !countdown.isOver && this.#watch.nowNs() < endNs;
+    let bytes = 0;
+    let failure = '';
+    while (bytes < amount && failure === '' && mayGoOn()) {
+      const error = await callOnNode((tested, plan) => ballast(tested, ballastBytesPerCall, plan), node, cluster);
+      bytes += error === null ? ballastBytesPerCall : 0;
+      failure = error === null ? '' : `, and then fails: ${error.message}`;
+    }
+    return `${node} takes ${Math.round(bytes / 1024 / 1024)} MB of ballast${failure}`;
+  }
+
   /** Takes a step that makes clients write. Resolves to its sentence, or null if it is skipped. */
   async write(step: RoleStep): Promise<string | null> {
     const countWrites = this.#watch.writeCounter();
@@ -145,10 +179,29 @@ export class EpisodeLoad {
     }
   }
 
-  async #flood({ size }: RoleStep, countWrites: () => number): Promise<void> {
+  async #flood({ size, amount }: RoleStep, countWrites: () => number): Promise<void> {
+    if (amount !== undefined) {
+      return this.#floodUntil(amount);
+    }
     const { isLeaderPresent, hasMajority } = this.#roles;
     const goal = floodWrites.min + size * (floodWrites.max - floodWrites.min);
     await this.#atFullRate(() => countWrites() >= goal, hasMajority && isLeaderPresent ? 'fillLog' : 'request', 'fast');
+  }
+
+  /** Gives up if writes stall for as long as the checkers allow. */
+  async #floodUntil(amount: number): Promise<void> {
+    const { writes } = this.#deps;
+    const watch = this.#watch;
+    const interruptions = this.#interruptions;
+    const goal = writes.acknowledgedWrites() + amount;
+    let latest = { count: writes.acknowledgedWrites(), timeNs: watch.nowNs() };
+    const isDone = (): boolean => {
+      const count = writes.acknowledgedWrites();
+      latest = count > latest.count ? { count, timeNs: watch.nowNs() } : latest;
+      const isStalled = watch.nowNs() - latest.timeNs > watch.reactionTimeoutMs * 1e6;
+      return count >= goal || isStalled || interruptions !== this.#interruptions;
+    };
+    await this.whileWriting(() => watch.until(isDone, maxFloodMs, 'fast'), 1);
   }
 
   /**

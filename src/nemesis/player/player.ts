@@ -14,6 +14,7 @@ import {
   episodeSchema,
   isRoleStep,
   type PlayedEpisode,
+  type StepWait,
 } from '../../history/episode.ts';
 import type { HardCaseValue } from '../../history/event-values.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
@@ -23,10 +24,11 @@ import type { PlayerDeps } from '../ports.ts';
 import type { Countdown } from './countdown.ts';
 import { isAbsence } from './fault-steps.ts';
 import { NemesisSteps, type Tallies } from './nemesis-steps.ts';
+import { awaitPoint, type PlayWork, survey } from './point-waits.ts';
 import { takeRoleStep, titleOf } from './role-steps.ts';
 import { endUndoneChanges, healAndSettle } from './settle.ts';
 import { createStage, type Stage } from './stage.ts';
-import { learnRoutine, StepWaits } from './step-waits.ts';
+import { learnRoutine, type Moment, StepWaits } from './step-waits.ts';
 
 export class Player {
   /** The results of the episodes so far, by which a source may choose the next one. */
@@ -87,6 +89,8 @@ class EpisodePlayer {
   /** The steps that have a time of their own, and go on while later ones are taken. */
   readonly #background: Promise<void>[] = [];
   #hardCase: HardCaseValue | undefined;
+  /** What the wait of a sweep has found. */
+  #swept: Pick<PlayedEpisode, 'points' | 'isReached'> = {};
 
   constructor(stage: Stage, routine: readonly string[], tallies: Tallies) {
     this.#stage = stage;
@@ -106,8 +110,9 @@ class EpisodePlayer {
     }
 
     for (const [index, step] of episode.steps.entries()) {
-      // The wait for a sync plays the previous step itself.
-      if (!countdown.isOver && episode.steps[index + 1]?.wait?.for !== 'sync') {
+      // The wait for a sync plays the previous step itself, and that of a sweep its work.
+      const isPlayedLater = isWork(step) || episode.steps[index + 1]?.wait?.for === 'sync';
+      if (!countdown.isOver && !isPlayedLater && this.#swept.isReached !== false) {
         await this.#play(step);
       }
     }
@@ -118,17 +123,19 @@ class EpisodePlayer {
     }
     return {
       focus: roles.focus || undefined,
-      taken: this.#taken,
+      taken: this.#taken.toSorted((a, b) => a.elapsedNs - b.elapsedNs),
       failoversMs: stage.view.hasSeveralLeaders ? [] : watch.failoversMs,
       hardCase: this.#hardCase,
+      ...this.#swept,
       isCutShort: (countdown.isOver && !stage.isStuck) || undefined,
     };
   }
 
-  async #play(step: EpisodeStep): Promise<void> {
+  /** If `isAbandoned` holds after the step's wait, the step is not taken. */
+  async #play(step: EpisodeStep, isAbandoned = () => false): Promise<void> {
     const stage = this.#stage;
     const { deps, episode, countdown, watch } = stage;
-    if (isRoleStep(step) && !capabilitiesOf(deps.cluster).startsInstantly) {
+    if (isRoleStep(step) && !capabilitiesOf(deps.cluster).startsInstantly && !isAbandoned()) {
       await this.#waits.followStarts(step);
     }
     if ('atMs' in step) {
@@ -140,14 +147,17 @@ class EpisodePlayer {
     const take = (): Promise<string | null> => {
       if (taking === undefined) {
         timeNs = watch.nowNs();
-        taking = countdown.isOver ? Promise.resolve(null) : this.#take(step);
+        taking =
+          countdown.isOver || isAbandoned() || this.#swept.isReached === false
+            ? Promise.resolve(null)
+            : this.#take(step);
       }
       return taking;
     };
     const cause = episode.steps[this.#indexes.get(step)! - 1];
     const playCause = async () => cause && this.#play(cause);
 
-    const moment = step.wait === undefined ? null : await this.#waits.await(step.wait, { take, playCause });
+    const moment = step.wait === undefined ? null : await this.#await(step.wait, { take, playCause });
     if (step.wait?.for === 'progress' && isAbsence(step.kind)) {
       await endUndoneChanges(stage);
     }
@@ -156,6 +166,34 @@ class EpisodePlayer {
       this.#waits.hasReturned ||= step.kind === 'return';
       this.#note(step, moment === null ? deed : `${deed}, ${moment}`, timeNs);
     }
+  }
+
+  /** Resolves to a description of the event that has ended the wait, if there is one. */
+  async #await(wait: StepWait, moment: Moment): Promise<string | null> {
+    const stage = this.#stage;
+    const playWork: PlayWork = async (isAbandoned) => {
+      for (const step of stage.episode.steps.filter(isWork)) {
+        if (!isAbandoned()) {
+          await this.#play(step, isAbandoned);
+        }
+      }
+    };
+    if (wait.for === 'survey') {
+      this.#swept = { points: await survey(stage, playWork) };
+      return null;
+    }
+    if (wait.for !== 'point') {
+      return this.#waits.await(wait, moment);
+    }
+    // Without breakpoints, the strike comes at once.
+    if (stage.deps.cluster.breakpoints === null) {
+      return null;
+    }
+    const outcome = await awaitPoint(stage, wait, playWork, moment.take);
+    this.#background.push(outcome.work);
+    // The strike is skipped if it is impossible, as when it would take a majority.
+    this.#swept = { isReached: outcome.moment !== null && (await moment.take()) !== null };
+    return outcome.moment;
   }
 
   /** Resolves to what was done, unless the step was skipped, or notes each fault by itself. */
@@ -177,4 +215,8 @@ class EpisodePlayer {
   #note(step: EpisodeStep, sentence: string, timeNs = this.#stage.watch.nowNs()): void {
     this.#taken.push({ index: this.#indexes.get(step)!, elapsedNs: timeNs - this.#beginNs, sentence });
   }
+}
+
+function isWork(step: EpisodeStep): boolean {
+  return isRoleStep(step) && step.isWork === true;
 }

@@ -23,6 +23,8 @@ export async function takeRoleStep(stage: Stage, step: RoleStep): Promise<string
     case 'read':
       stage.load.allowOnlyReads();
       return 'clients only read';
+    case 'ballast':
+      return stage.load.writeBallast(step, stage.countdown);
     case 'return':
       return bringBack(stage, step);
     case 'settle':

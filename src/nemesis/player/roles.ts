@@ -14,6 +14,9 @@ import type { ActiveFaults } from './faults.ts';
 
 export class Roles {
   focus = '';
+  /** The node that has reached the episode's point, and the one that it was working with. */
+  struck: string | undefined;
+  peer: string | undefined;
   /** An absent leader keeps this role until a successor is seen. */
   leader: string | null = null;
   /** The voters that were last requested, or reported by a leader. They are ordered as `nodes`. */
@@ -97,6 +100,8 @@ export class Roles {
       absent: nodes.filter((node) => node !== focus && !this.present.includes(node)).slice(0, 1),
       all: this.present,
       workers: workersOf(this.#cluster.system),
+      struck: nodes.filter((node) => node === this.struck),
+      peer: nodes.filter((node) => node === this.peer),
     }[target];
   }
 

@@ -109,7 +109,7 @@ async function awaitReconnection(stage: Stage): Promise<void> {
 type CatchUp = 'complete' | 'behind' | 'unproven';
 
 /** It waits for every group, because the next episode may take a replica from any of them. */
-async function awaitCatchUp(stage: Stage): Promise<CatchUp> {
+export async function awaitCatchUp(stage: Stage, isAbandoned = () => false): Promise<CatchUp> {
   const { episode, deps, watch } = stage;
   const { groups } = deps.cluster;
   const all = groups.all.map(({ name }) => followCatchUp(stage, groups.view(name)));
@@ -117,12 +117,12 @@ async function awaitCatchUp(stage: Stage): Promise<CatchUp> {
   const haveCaughtUp = async (): Promise<boolean> => {
     const areDone = await Promise.all(pending.map((each) => each.poll()));
     pending = pending.filter((_, index) => !areDone[index]);
-    return pending.length === 0;
+    return pending.length === 0 || isAbandoned();
   };
   const isCaughtUp = await watch.until(haveCaughtUp, watch.reactionTimeoutMs, 'slowing');
 
   // If nothing shows how far the nodes are, they get some time instead.
-  if (all.some((each) => !each.showsCommits())) {
+  if (all.some((each) => !each.showsCommits()) && !isAbandoned()) {
     if (!episode.settlesSilently) {
       await watch.forWritesAtEachNode();
     }

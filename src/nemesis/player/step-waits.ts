@@ -2,8 +2,8 @@
 
 import { shortenError } from '../../base/error-text.ts';
 import type { RoleStep, StepWait } from '../../history/episode.ts';
-import { countPatterns } from '../actions/action-points.ts';
 import { type BreakpointWait, waitForBreakpoint } from '../breakpoint-wait.ts';
+import { countPatterns, patternOf } from '../sweep/points.ts';
 import { awaitEvent, type SeenEvent } from './events.ts';
 import type { ActiveFault } from './faults.ts';
 import { endIfStuck } from './settle.ts';
@@ -39,7 +39,7 @@ export class StepWaits {
   }
 
   /** Resolves to a description of the event that has ended the wait, if there is one. */
-  async await(wait: StepWait, moment: Moment): Promise<string | null> {
+  async await(wait: Exclude<StepWait, { for: 'survey' | 'point' }>, moment: Moment): Promise<string | null> {
     const { deps, countdown, watch, faults } = this.#stage;
     switch (wait.for) {
       case 'event':
@@ -245,8 +245,7 @@ export class StepWaits {
     const event = await this.#forBreakpoint({ when: 'before', event: '*', except, trigger, onReached }, () => endNs);
     await trigger();
     if (event !== null) {
-      // `tmp123` must become `tmp*`. A bare `*` would also exclude all files beside it.
-      this.#reachedSyncs.push(event.replace(/(\b[a-f]*)?\d[a-z\d]*|[^ -~]+/gi, '*'));
+      this.#reachedSyncs.push(patternOf(event));
     }
     return event && `just before "${shortenError(event)}"`;
   }

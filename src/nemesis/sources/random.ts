@@ -6,10 +6,7 @@ import { canLoseMember, nemesesFor } from '../aim.ts';
 import { seesProtocol } from '../player/events.ts';
 import { allowsAbsence, stepsOf } from '../player/fault-steps.ts';
 import { drawEpisode } from './grammar.ts';
-import { about, electionMsOf, groupField, preferring, type SourceContext } from './source.ts';
-
-/** The rest of a real failover goes to injecting the fault, to the votes, and to noticing it. */
-const realTimeoutShare = 0.65;
+import { about, groupField, preferring, type SourceContext, timeoutEstimateMs } from './source.ts';
 
 export function* randomEpisodes(context: SourceContext): Iterable<Episode> {
   for (let nth = 1; nth <= (context.episodeCount ?? Number.POSITIVE_INFINITY); nth++) {
@@ -24,14 +21,14 @@ export function randomEpisode(whole: SourceContext, nth: number): Episode {
   const group = turns.next('random', preferring(groups, canLoseMember)) ?? whole.group;
   const context = about(group, whole);
   const nemeses = nemesesFor(group, context.nemeses, cluster);
-  const { hasVirtualTime, injectsInstantly } = capabilitiesOf(cluster);
+  const { hasVirtualTime } = capabilitiesOf(cluster);
   const kinds = nemeses.flatMap(({ spec }) => stepsOf(spec, cluster.system));
   // Once a disk has failed, checks excuse much, and the final restart is left out. So that happens
   // only at the end of a run, and only where runs are many.
   const mayFailDisk = hasVirtualTime && nth === context.episodeCount;
   const vocabulary = {
     kinds: kinds.filter((kind) => kind !== 'fail-disk' || mayFailDisk),
-    electionMs: electionMsOf(context, injectsInstantly ? 1 : realTimeoutShare),
+    electionMs: timeoutEstimateMs(context),
     seesProtocol: seesProtocol(cluster),
     hasBreakpoints: cluster.breakpoints !== null && !group.isCoordinator,
     isRealTime: !hasVirtualTime,

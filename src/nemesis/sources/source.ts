@@ -3,6 +3,7 @@
 
 import type { Range } from '../../base/duration.ts';
 import type { Random } from '../../base/random.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Group } from '../../cluster/groups.ts';
 import { wholeCluster } from '../../cluster/reports.ts';
@@ -10,9 +11,12 @@ import type { Episode, PlayedEpisode, RoleStep, StepWait } from '../../history/e
 import { canLoseMember, type Turns } from '../aim.ts';
 import type { Nemesis } from '../nemesis.ts';
 import type { WriteMonitor } from '../ports.ts';
+import type { SweepMemory } from '../sweep/memory.ts';
+import type { Share } from '../sweep/order.ts';
+import type { Selection } from '../sweep/selection.ts';
 import type { Vocabulary } from './step-drawer.ts';
 
-export const sourceNames = ['in-turn', 'hard-cases', 'random', 'overlap', 'timed', 'crash-points'] as const;
+export const sourceNames = ['in-turn', 'hard-cases', 'random', 'overlap', 'timed', 'sweep'] as const;
 export type SourceName = (typeof sourceNames)[number];
 
 export type Source = (context: SourceContext) => Iterable<Episode>;
@@ -34,10 +38,19 @@ export interface SourceContext {
   readonly episodeCount: number | undefined;
   /** How long the run may exceed its time limit, so that each fault and hard case gets its turn. */
   readonly overtimeMs: number;
+  /** What a sweep is limited to. */
+  readonly selection?: Selection | undefined;
+  readonly recall?: Recall | undefined;
   /** The time until the time limit. Negative afterwards. */
   remainingMs(): number;
   /** The grammar of this kind of system, which draws the run's nth random episode. */
   drawEpisode(random: Random, vocabulary: Vocabulary, nth: number): Episode;
+}
+
+/** What earlier runs of a test have swept, and which pairs fall to this shard. */
+export interface Recall {
+  readonly memory: SweepMemory;
+  readonly share?: Share | undefined;
 }
 
 /** Returns the context for an episode in this group. */
@@ -81,6 +94,14 @@ export function electionMsOf(context: SourceContext, factor: number): number {
   const failoverMs = failoverMsOf(context);
   const estimateMs = failoverMs === undefined ? assumedElectionMs : Math.round(factor * failoverMs);
   return context.electionTimeoutMs?.[1] ?? Math.max(minElectionMs, estimateMs);
+}
+
+/** The rest of a real failover goes to injecting the fault, to the votes, and to noticing it. */
+const realTimeoutShare = 0.65;
+
+/** Returns the election timeout as stated, or as near as the failovers so far tell it. */
+export function timeoutEstimateMs(context: SourceContext): number {
+  return electionMsOf(context, capabilitiesOf(context.cluster).injectsInstantly ? 1 : realTimeoutShare);
 }
 
 /** Whether the cluster is known to replace a leader that is lost. */

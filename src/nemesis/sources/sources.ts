@@ -2,7 +2,8 @@ import { inTurn, onlyHardCases } from './in-turn.ts';
 import { overlap } from './overlap.ts';
 import { randomEpisodes } from './random.ts';
 import type { Source, SourceName } from './source.ts';
-import { crashPoints, timed } from './timed.ts';
+import { sweep } from './sweep.ts';
+import { timed } from './timed.ts';
 
 export const sources: Readonly<Record<SourceName, Source>> = {
   'in-turn': inTurn,
@@ -10,5 +11,5 @@ export const sources: Readonly<Record<SourceName, Source>> = {
   random: randomEpisodes,
   overlap,
   timed,
-  'crash-points': crashPoints,
+  sweep,
 };

@@ -1,4 +1,4 @@
-// The sources that need no knowledge of the cluster: faults on a timer, and crashes after writes.
+// Puts faults on a timer, which needs no knowledge of the cluster.
 
 import type { Random } from '../../base/random.ts';
 import type { Episode, NemesisStep } from '../../history/episode.ts';
@@ -46,17 +46,4 @@ function startTimesMs(timing: Timing, durationMs: number, random: Random): numbe
     startsMs.push(atMs);
   }
   return startsMs;
-}
-
-/** Nothing here waits for an election, so this only sets how closely the writes are followed. */
-const crashPointElectionMs = 100;
-
-/**
- * Each episode has one fault of the only nemesis, as soon as all nodes have acknowledged a write.
- */
-export function* crashPoints({ nemeses: [nemesis], played, episodeCount }: SourceContext): Iterable<Episode> {
-  const wait = { for: 'writes', atEachNode: true } as const;
-  while (nemesis !== undefined && played.length !== episodeCount) {
-    yield { electionMs: crashPointElectionMs, steps: [{ wait, forMs: 10, kind: 'nemesis', nemesis: 0 }] };
-  }
 }

@@ -150,7 +150,7 @@ export function sightingsOf(runs: readonly RunGroup[], tests: readonly TestCase[
 /** Updates or creates the entry of a failure that occurred tonight. */
 function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }: Ledger, night: Night): Failure {
   const { system, signature, groups: runs, examples } = sighting;
-  const example = examples[0]!;
+  const { swept: _, ...example } = examples[0]!;
   // Find the last night on which one of the failing workloads passed without this failure. A night
   // on which they only failed in other ways is the second choice, because those may have hidden it.
   const lastNightWith = (workloads: 'passedWorkloads' | 'failedWorkloads') =>

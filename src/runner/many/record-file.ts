@@ -10,7 +10,7 @@ import type { RunRecord } from './record.ts';
 import { resultFiles } from './report/write-report.ts';
 
 /** The version that each line has in its field `format`. */
-export const recordFormat = 1;
+export const recordFormat = 2;
 
 /** Shows whether a file has the lines that were written, in any order and with any line ends. */
 export interface RecordDigest {

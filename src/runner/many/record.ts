@@ -14,6 +14,8 @@ import type { Signature } from '../../controller/signature.ts';
 import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
 import { isEarlyEnd } from '../../history/early-end.ts';
 import { nemesisKinds, traitsOf } from '../../nemesis/spec.ts';
+import type { SweepMemory } from '../../nemesis/sweep/memory.ts';
+import { describeUnswept, progressOf } from '../../nemesis/sweep/progress.ts';
 import { describeUnlisted } from '../../report/digest.ts';
 import type { CheckedRun, FailedRun, RunResult } from '../run-result.ts';
 import type { ErrorJson } from '../status.ts';
@@ -82,6 +84,11 @@ export interface RunOutcome {
   readonly notTested?: readonly string[];
   /** In containers, the kinds of faults that the run left out because `survives` lacks them. */
   readonly unlistedFaults?: readonly string[];
+  /**
+   * In containers, what the run's sweep has learned.
+   * @hidden summary.json has the progress of all runs instead.
+   */
+  readonly swept?: SweepMemory;
   /**
    * The slash-separated path of the run's folder, relative to that of the summary. Null if the run
    * was not stored.
@@ -182,8 +189,16 @@ export function outcomeOfStored(spec: RunSpec, run: RunResult, folder: string): 
   const outcome = outcomeOf(spec, run, { ...run, rareStates: [] });
   const { duringFaults = {} } = run.stats;
   const { unlistedFaults } = run.digest;
-  const notTested = run.digest.notTested.filter((gap) => !describeUnlisted(unlistedFaults).includes(gap));
-  const measured = { duringFaults, notTested, unlistedFaults, ...(recoveryMs !== null && { recoveryMs }) };
+  // The summary words these gaps anew, for all runs together.
+  const summed = [...describeUnlisted(unlistedFaults), ...(run.swept ? describeUnswept(progressOf(run.swept)) : [])];
+  const notTested = run.digest.notTested.filter((gap) => !summed.includes(gap));
+  const measured = {
+    duringFaults,
+    notTested,
+    unlistedFaults,
+    ...(recoveryMs !== null && { recoveryMs }),
+    ...(run.swept && { swept: run.swept }),
+  };
   return withStoredRun({ ...outcome, ...measured }, run, folder);
 }
 

@@ -78,7 +78,8 @@ export async function runSeeds(seeds: SeedsRequest, context: Context): Promise<S
     writeSummary(folder, summarize(stored.tally, { ...metadata, ...ending })),
   );
 
-  const settings = { ...seeds, folder, interrupt, isNightly: false };
+  const recall = () => ({ memory: stored.tally.of(test.name).swept });
+  const settings = { ...seeds, folder, interrupt, isNightly: false, recall };
   await using simulations = new SimulatedRuns(settings);
   const pool = test.backend === 'sim' ? simulations : containerRuns(seeds.parallel, settings);
   const { runs, notValid } = await executeSeeds(seeds, test, pool, log, context);

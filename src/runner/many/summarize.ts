@@ -11,6 +11,7 @@ import { quantile } from '../../base/numbers.ts';
 import { snapshotSubjects } from '../../checker/health/fault-coverage.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { releaseName, versions } from '../../controller/versions.ts';
+import { describeUnswept, progressOf } from '../../nemesis/sweep/progress.ts';
 import { describeUnlisted } from '../../report/digest.ts';
 import { describeUncovered, isReached, summarizeCoverage } from './coverage.ts';
 import { accepts, currentFailures, failsJob, formatStates, keyOf, nextFailures, refOf } from './failures.ts';
@@ -32,6 +33,7 @@ import type {
   TestResult,
 } from './summary.ts';
 import { summaryFormat } from './summary.ts';
+import { memoryOf } from './sweeps.ts';
 import { entriesOf, groupBySymptom } from './symptoms.ts';
 import { addSuccesses, groupOf, mapGroup, type RunGroup, type Tally, type TestTally } from './tally.ts';
 import type { TestCase } from './test-case.ts';
@@ -133,6 +135,10 @@ export function summarize(runs: Tally, plan: RunPlan & Ending, ledger?: KnownFai
   }
 
   const coverage = summarizeCoverage(parts, before.nights);
+  const sweeps = planned
+    .map(({ test, tally }) => ({ test: test.name, memory: memoryOf(tally, before) }))
+    .filter(({ memory }) => memory.causes.length > 0)
+    .map(({ test, memory }) => ({ test, ...progressOf(memory) }));
   const warnings = [
     ...(plan.warnings ?? []),
     ...accept
@@ -157,7 +163,9 @@ export function summarize(runs: Tally, plan: RunPlan & Ending, ledger?: KnownFai
     summary: sentences.join(' '),
     // If no test ran at all, the summary already says so.
     warnings: tests.length === 0 ? [] : warnings,
-    notTested: [...new Set([...planned.flatMap(notTestedBy), ...describeUncovered(coverage)])],
+    notTested: [
+      ...new Set([...planned.flatMap(notTestedBy), ...describeUncovered(coverage), ...sweeps.flatMap(describeUnswept)]),
+    ],
     tests,
     skippedTests,
     shard,
@@ -168,6 +176,7 @@ export function summarize(runs: Tally, plan: RunPlan & Ending, ledger?: KnownFai
     failedWorkloads: workloadsOf(planned, false),
     inconclusive: groupInconclusive(parts.flatMap(({ counted }) => counted)),
     coverage,
+    sweeps,
   };
 }
 

@@ -7,11 +7,13 @@
 
 import type { ErrorGroup, OutcomeCounts, Validity } from '../../checker/verdict.ts';
 import type { Signature } from '../../controller/signature.ts';
+import type { SweepMemory } from '../../nemesis/sweep/memory.ts';
+import type { SweepProgress } from '../../nemesis/sweep/progress.ts';
 import type { SystemKind } from '../../system/kind.ts';
 import type { RunRecord, SuccessTally } from './record.ts';
 import type { Situation } from './situations.ts';
 
-export const summaryFormat = 2;
+export const summaryFormat = 3;
 
 /**
  * The results of `nightly` or of `run --seeds`, stored as `summary.json`. The page, `junit.xml` and
@@ -71,6 +73,13 @@ export interface Summary {
   readonly inconclusive: readonly InconclusiveReason[];
   /** The situations that were planned or reached. */
   readonly coverage: readonly CoverageEntry[];
+  /** How far the sweep of each test in containers has got, together with earlier nightly runs. */
+  readonly sweeps: readonly TestSweep[];
+}
+
+export interface TestSweep extends SweepProgress {
+  /** The name of the test. */
+  readonly test: string;
 }
 
 /** The part of a nightly run that one machine executes. The shards are merged afterwards. */
@@ -261,6 +270,8 @@ export interface Ledger {
   /** The nightly runs, oldest first. */
   readonly nights: readonly PastNightly[];
   readonly failures: readonly LedgerEntry[];
+  /** What the sweep of each test knows, the most recent last. */
+  readonly sweeps?: readonly { readonly test: string; readonly memory: SweepMemory }[];
 }
 
 /** The ledger keeps these figures of a nightly run, even after its folder is deleted. */

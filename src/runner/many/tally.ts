@@ -3,6 +3,7 @@
 
 import { present } from '../../base/assert.ts';
 import { describeError, mergeErrors } from '../../checker/health/failed-requests.ts';
+import { emptyMemory, mergeMemories } from '../../nemesis/sweep/memory.ts';
 import type { Milestone } from './milestones.ts';
 import type { RunRecord, SuccessTally } from './record.ts';
 import { noVerdictCodes, wasInterrupted } from './record.ts';
@@ -113,6 +114,7 @@ export class TestTally {
   readonly warnings = new Map<string, WarningCount>();
   /** For each fault that runs have tried, the warning to give if it never takes effect. */
   readonly triedFaults = new Map<string, WarningCount>();
+  swept = emptyMemory;
 
   // The rest of the public fields count only runs with a verdict.
   readonly reached = new Map<string, number>();
@@ -153,6 +155,9 @@ export class TestTally {
     addAll(this.attempted, run.reached);
     addAll(this.attempted, run.missed);
     addAll(this.effectiveFaults, faults);
+    if (run.swept !== undefined) {
+      this.swept = mergeMemories(this.swept, run.swept);
+    }
     this.#addWarnings(run);
     this.#addErrors(run);
     if (valid !== 'unknown') {

@@ -5,6 +5,7 @@
 
 import type { Interrupt } from '../../base/interrupt.ts';
 import type { Phase } from '../../controller/run-context.ts';
+import { minSweepMs } from '../../controller/scenarios/sweep.ts';
 import type { RunRecord } from '../many/record.ts';
 import type { PlannedRun, Pool } from '../many/run-many.ts';
 import { runMany } from '../many/run-many.ts';
@@ -24,8 +25,11 @@ interface NightlyExecution {
   readonly simulations: Pool;
 }
 
-/** The shortest time limit for the scenario `random`. */
-const minEpisodesMs = 30_000;
+/** The scenarios whose runs may have any length, each with its shortest time limit. */
+const minLengthsMs = new Map([
+  ['random', 30_000],
+  ['sweep', minSweepMs],
+]);
 /**
  * A run is expected to start and end as slowly as the slowest of this many valid runs before it.
  * Others may wait minutes for a stuck node.
@@ -66,7 +70,7 @@ function clusterRunsUntil(endMs: number, { scheduler, deadlineMs }: NightlyExecu
       return null;
     }
     const { test, variant, faults } = run;
-    const timeLimitMs = timing.timeLimitOf(run, isElastic(run) ? endMs - Date.now() : leftMs);
+    const timeLimitMs = timing.timeLimitOf(run, minLengthMsOf(run) ? endMs - Date.now() : leftMs);
     const options = {
       ...test.options,
       ...(test.workload === null && variant && { workload: variant.workload }),
@@ -77,9 +81,10 @@ function clusterRunsUntil(endMs: number, { scheduler, deadlineMs }: NightlyExecu
   };
 }
 
-/** Whether a run may have any length from `minEpisodesMs` on. */
-function isElastic({ test: { options }, variant }: ScheduledRun): boolean {
-  return variant?.scenario === 'random' && options.timeLimit === undefined;
+/** Returns the shortest time limit of a run that may have any length. */
+function minLengthMsOf({ test: { options }, variant }: ScheduledRun): number | undefined {
+  const isFree = variant !== undefined && options.timeLimit === undefined && options.sweep === undefined;
+  return isFree ? minLengthsMs.get(variant.scenario) : undefined;
 }
 
 /** Fits Docker runs into the time that is left. */
@@ -88,7 +93,8 @@ class RunTiming {
   readonly #overheadsMs = new Map<TestCase, readonly number[]>();
 
   fits(run: ScheduledRun, leftMs: number): boolean {
-    const dispensableMs = run.variant && isElastic(run) ? run.variant.timeLimitMs - minEpisodesMs : 0;
+    const minMs = minLengthMsOf(run);
+    const dispensableMs = run.variant && minMs ? run.variant.timeLimitMs - minMs : 0;
     return this.#durationMs(run, clusterOverheadMs) - dispensableMs <= leftMs;
   }
 
@@ -101,13 +107,14 @@ class RunTiming {
     const durationMs = this.#durationMs(run, 2 * clusterOverheadMs) + clusterOverheadMs / 3;
     const spareMs = Math.max(0, leftMs - durationMs);
     const { timeLimitMs, maxExtensionMs } = run.variant;
-    if (!isElastic(run)) {
+    const minMs = minLengthMsOf(run);
+    if (minMs === undefined) {
       // Only a run without an explicit time limit goes on to finish its hard cases.
       return maxExtensionMs > spareMs ? timeLimitMs : undefined;
     }
     const overheadMs = durationMs - timeLimitMs;
-    const isLast = spareMs - maxExtensionMs < minEpisodesMs + overheadMs;
-    return isLast ? Math.max(minEpisodesMs, 1000 * Math.floor((leftMs - overheadMs) / 1000)) : undefined;
+    const isLast = spareMs - maxExtensionMs < minMs + overheadMs;
+    return isLast ? Math.max(minMs, 1000 * Math.floor((leftMs - overheadMs) / 1000)) : undefined;
   }
 
   /** Returns a listener for the events of a run that starts now. */

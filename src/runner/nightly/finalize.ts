@@ -15,6 +15,7 @@ import { resultFiles, writeSummary } from '../many/report/write-report.ts';
 import type { Ending } from '../many/summarize.ts';
 import { summarize, toPastNightly } from '../many/summarize.ts';
 import type { Failure, PastNightly } from '../many/summary.ts';
+import { nextSweeps } from '../many/sweeps.ts';
 import { Tally } from '../many/tally.ts';
 import { readManifest, readNightly, type StoredNightly } from './folder.ts';
 import { hasExpired, ledgerBefore, readLedger, saveNight } from './ledger.ts';
@@ -67,7 +68,7 @@ function recordNightly(nightly: TalliedNightly, ending: Ending, { nightlyDir, ac
   if (shard.count === 1) {
     const isComplete = before.recorded?.isComplete || (!ending.wasInterrupted && missingShards.length === 0);
     const night = { ...toPastNightly(summary), isComplete, recordBytes, ...(merged && { merged }) };
-    saveNight(nightlyDir, before, night, summary.failures);
+    saveNight(nightlyDir, { ...before, sweeps: nextSweeps(tally, manifest.tests, before) }, night, summary.failures);
     // Once is enough, and the first time frees the disk for tonight's runs.
     if (!ledger.nights.some((each) => each.id === id)) {
       pruneOldNights(nightlyDir, [...pastRuns, night]);

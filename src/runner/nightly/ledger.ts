@@ -37,10 +37,10 @@ export function hasExpired({ nights }: Ledger, id: string): boolean {
 
 /** Returns the ledger to which the results of the night `id` are added. */
 export function ledgerBefore(ledger: StoredLedger, id: string): KnownFailures {
-  const { failures, latest, previousFailures } = ledger;
+  const { failures, latest, previousFailures, sweeps = [] } = ledger;
   const nights = ledger.nights.filter((night) => night.id !== id);
   if (latest?.id !== id) {
-    return { nights, failures, recorded: ledger.nights.find((night) => night.id === id) };
+    return { nights, failures, sweeps, recorded: ledger.nights.find((night) => night.id === id) };
   }
 
   const seenEarlier = failures.filter(
@@ -49,7 +49,7 @@ export function ledgerBefore(ledger: StoredLedger, id: string): KnownFailures {
       (entry.state === 'regressed' && entry.since.id === id) ||
       !previousFailures.some((previous) => isSameFailure(previous, entry)),
   );
-  return { nights, failures: previousFailures, seenEarlier, recorded: latest.recorded ?? undefined };
+  return { nights, failures: previousFailures, sweeps, seenEarlier, recorded: latest.recorded ?? undefined };
 }
 
 /** `before` must come from `ledgerBefore`, and `failures` from the night's summary. */
@@ -77,6 +77,7 @@ export function saveNight(
     failures: entries,
     latest: { id: night.id, recorded: before.recorded ?? null },
     previousFailures: before.failures,
+    ...(before.sweeps?.length && { sweeps: before.sweeps }),
   });
 }
 

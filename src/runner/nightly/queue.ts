@@ -1,12 +1,14 @@
 // Orders the runs of a nightly test in containers, where there is time for only a few dozen. A
 // variant is a pair of a workload and a scenario. The test's queue lists every variant, the least
 // tested first. In the first round, each scenario has one turn, and `random` two. After that, three
-// runs of `random` follow each of the others, because its episodes search the widest.
+// runs of `random` follow each of the others, because its episodes search the widest. The sweep
+// gets as much time as all of them together.
 //
 // Consecutive seeds cycle through the scenarios, and `scenarioPeriodOf` returns the length of that
 // cycle. Seed 1 selects the *standard* scenario, the default one.
 
 import { episodeNemeses } from '../../controller/scenarios/random.ts';
+import { sweepScenario } from '../../controller/scenarios/sweep.ts';
 import { scenarioContext, scenarioPeriodOf } from '../../controller/spec/resolve.ts';
 import type { RunRequest } from '../../controller/spec/run-request.ts';
 import { expectedLoadMs, maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
@@ -15,6 +17,7 @@ import { allowsAbsence } from '../../nemesis/player/fault-steps.ts';
 import type { VariantName } from '../many/summary.ts';
 import type { Variant } from '../many/test-case.ts';
 import { scenarioSpecs } from '../many/test-case.ts';
+import { clusterOverheadMs } from './scheduler.ts';
 
 const episodeRunsPerVariant = 3;
 
@@ -24,7 +27,39 @@ export function buildQueue(
   workloads: readonly string[],
   recentRuns: (variant: VariantName) => number,
 ): readonly Variant[] {
-  const specs = scenarioSpecs(request);
+  const all = scenarioSpecs(request);
+  const isSweep = ({ scenario }: RunSpec) => scenario === sweepScenario.name;
+  const sweeps = orderVariants(request, all.filter(isSweep), workloads, recentRuns);
+  const others = orderScenarios(
+    request,
+    all.filter((spec) => !isSweep(spec)),
+    workloads,
+    recentRuns,
+  );
+  if (sweeps.length === 0 || others.length === 0) {
+    return [...sweeps, ...others];
+  }
+
+  const queue: Variant[] = [];
+  let owedMs = 0;
+  let turn = 0;
+  for (const variant of others) {
+    queue.push(variant);
+    for (owedMs += variant.durationMs + clusterOverheadMs; owedMs > 0; turn++) {
+      const sweep = sweeps[turn % sweeps.length]!;
+      queue.push(sweep);
+      owedMs -= sweep.durationMs + clusterOverheadMs;
+    }
+  }
+  return queue;
+}
+
+function orderScenarios(
+  request: RunRequest,
+  specs: readonly RunSpec[],
+  workloads: readonly string[],
+  recentRuns: (variant: VariantName) => number,
+): readonly Variant[] {
   const variantsOf = (hasEpisodes: boolean) =>
     orderVariants(
       request,

@@ -27,6 +27,8 @@ import { RecordLog } from '../many/record-log.ts';
 import type { ManyResult } from '../many/report/write-report.ts';
 import { resultFiles } from '../many/report/write-report.ts';
 import { SimulatedRuns } from '../many/simulated-runs.ts';
+import type { Ledger } from '../many/summary.ts';
+import { memoryOf } from '../many/sweeps.ts';
 import { Tally } from '../many/tally.ts';
 import type { TestCase } from '../many/test-case.ts';
 import { systemOf } from '../many/test-case.ts';
@@ -45,7 +47,7 @@ import {
   type StoredNightly,
   writeManifest,
 } from './folder.ts';
-import { checkLedger } from './ledger.ts';
+import { checkLedger, readLedger } from './ledger.ts';
 import { createManifest } from './manifest.ts';
 import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
 import { Scheduler } from './scheduler.ts';
@@ -100,7 +102,7 @@ export async function runNightly(
   const log = new RecordLog({ tally, file, requested: null }, context, (ending) =>
     finalizeNightly({ folder, manifest, tally, recordBytes: file.bytes }, ending, values),
   );
-  await execute(nightly, { parallel: poolSize }, log, context);
+  await execute(nightly, { parallel: poolSize, ledger: readLedger(nightlyDir) }, log, context);
   const wasInterrupted = context.interrupt.requested;
   const result = log.report({ wasInterrupted });
   if (!wasInterrupted) {
@@ -198,13 +200,20 @@ export function openNightly({ folder, manifest: stored, records }: StoredNightly
 /** Shrinking one failure takes a quarter of the remaining time, within these limits. */
 const shrinkBudgetMs = { min: 2000, max: 30_000 };
 
+interface ExecutionSettings {
+  readonly parallel: number | null;
+  readonly maxRuns?: number;
+  /** Sweeps go on where those of the ledger have stopped. */
+  readonly ledger?: Pick<Ledger, 'sweeps' | 'failures'>;
+}
+
 /**
  * Executes the remaining runs, and adds their records to `log`. Starts no more once there are over
  * `maxRuns`. If a record cannot be stored, waits for the runs in progress and rejects.
  */
 export async function executeNightly(
   { folder, manifest, file, tally, scheduler, usedMs }: OpenNightly,
-  { parallel, maxRuns = Number.POSITIVE_INFINITY }: { readonly parallel: number | null; readonly maxRuns?: number },
+  { parallel, maxRuns = Number.POSITIVE_INFINITY, ledger = { failures: [] } }: ExecutionSettings,
   log: RecordLog,
   context: Context,
 ): Promise<void> {
@@ -220,7 +229,9 @@ export async function executeNightly(
   context.interrupt.onForce(() => interrupt.force());
   const settings = { folder, runsDirectory: join(folder, resultFiles.runs), isNightly: true, interrupt };
   await using simulations = new SimulatedRuns(settings);
-  const containers = containerRuns(parallel, settings);
+  const share = { ...manifest.shard, salt: manifest.seed };
+  const recall = ({ name }: TestCase) => ({ memory: memoryOf(tally.of(name), ledger), share });
+  const containers = containerRuns(parallel, { ...settings, recall });
   const hasSimulations = tests.some(({ backend }) => backend === 'sim');
 
   // Each signature of each system is shrunk once.

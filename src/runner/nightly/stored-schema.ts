@@ -13,6 +13,7 @@ import { severities } from '../../checker/anomaly-kinds.ts';
 import { errorGroupSchema } from '../../checker/results-schema.ts';
 import type { Signature } from '../../controller/signature.ts';
 import { runOptions } from '../../controller/spec/run-options.ts';
+import { memorySchema } from '../../nemesis/sweep/memory.ts';
 import type { Milestone } from '../many/milestones.ts';
 import type { RunRecord } from '../many/record.ts';
 import type { RecordDigest } from '../many/record-file.ts';
@@ -214,6 +215,7 @@ const record = v.object({
   duringFaults: v.exactOptional(duringFaults),
   notTested: v.exactOptional(strings),
   unlistedFaults: v.exactOptional(strings),
+  swept: v.exactOptional(memorySchema),
   cause: v.exactOptional(string),
   leadUp: v.exactOptional(leadUp),
   ...runReferences,
@@ -276,6 +278,7 @@ const ledger = v.object({
   unfixedCount: count,
   latest: v.nullable(v.object({ id: string, recorded: v.nullable(night) })),
   previousFailures: v.array(entry),
+  sweeps: v.exactOptional(v.array(v.object({ test: string, memory: memorySchema }))),
 } satisfies EntriesOf<StoredLedger>);
 
 const singleFailure = v.object({

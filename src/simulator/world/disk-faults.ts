@@ -9,6 +9,8 @@ import { sampleDelayNs } from './delays.ts';
  */
 export class ActiveDiskFaults {
   readonly #active = new Map<string, DiskFault>();
+  /** The faults with `isOnce` that have failed their call. */
+  readonly #spent = new WeakSet<DiskFault>();
   readonly #random: Random;
 
   /**
@@ -51,7 +53,7 @@ export class ActiveDiskFaults {
       }
       if (diskFault.kind === 'slow') {
         extraNs += sampleDelayNs(diskFault.extra, this.#random);
-      } else if (this.#random.fraction() < diskFault.ratio) {
+      } else if (this.#random.fraction() < diskFault.ratio && this.#spend(diskFault)) {
         error = diskFault.code;
       }
     }
@@ -60,11 +62,20 @@ export class ActiveDiskFaults {
 
   /** Throws ENOSPC if the disk is full. */
   checkSpace(): void {
-    for (const { kind } of this.#active.values()) {
-      if (kind === 'full') {
+    for (const diskFault of this.#active.values()) {
+      if (diskFault.kind === 'full' && this.#spend(diskFault)) {
         throw new ChaosError('ENOSPC', 'ENOSPC: no space left on device');
       }
     }
+  }
+
+  /** Returns whether the fault may fail one more call. */
+  #spend(diskFault: Exclude<DiskFault, { kind: 'slow' }>): boolean {
+    const isSpent = this.#spent.has(diskFault);
+    if (diskFault.isOnce) {
+      this.#spent.add(diskFault);
+    }
+    return !isSpent;
   }
 }
 

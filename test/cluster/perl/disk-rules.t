@@ -16,6 +16,9 @@ is_deeply [apply_rules(['full', 'error:1:write'], ['write'], $append)], [0, ENOS
 is_deeply [apply_rules(\@slow, ['write'])],              [1, 0], 'a delay applies to the listed kinds';
 is_deeply [apply_rules(\@slow, ['write', 'fdatasync'])], [3, 0], 'each rule delays a synchronous write once';
 
+my $once = ['once:full'];
+is_deeply [map { (apply_rules($once, ['write'], $_))[1] } $overwrite, $append, $append], [0, ENOSPC, 0], 'a rule may fail a single call';
+
 srand 1;
 my $failures = grep { (apply_rules(['error:0.25:write'], ['write']))[1] } 1 .. 4000;
 cmp_ok abs($failures - 1000), '<', 100, 'errors have the requested ratio';

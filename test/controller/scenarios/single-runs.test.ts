@@ -47,7 +47,7 @@ it('gives a single run the standard scenario with any seed', () => {
 
 it('has only the scenarios that can use the faults which the user names', () => {
   const all = series({ nemeses: ['kill'] });
-  expect(all.map(({ scenario }) => scenario)).toEqual(['standard', 'crashes', 'random', 'standard', 'crashes']);
+  expect(all.map(({ scenario }) => scenario)).toEqual(['standard', 'crashes', 'random', 'sweep', 'standard']);
   expect(new Set(all.flatMap(({ nemeses }) => nemeses.map(({ name }) => name)))).toEqual(new Set(['kill']));
 });
 
@@ -66,7 +66,7 @@ it('has no fault that the system does not claim to survive', () => {
   expect(scenariosOf({}, { survives })).toEqual(['standard', 'full-speed', 'pauses', 'random', 'standard']);
   expect(series({}, { survives }).map(nemesesIn)[0]).toEqual(survives);
   expect(series({}, { survives: [] }).flatMap(({ nemeses }) => nemeses)).toEqual([]);
-  expect(scenariosOf({ nodeCount: 1 })).toEqual(['standard', 'full-speed', 'pauses', 'crashes', 'standard']);
+  expect(scenariosOf({ nodeCount: 1 })).toEqual(['standard', 'full-speed', 'pauses', 'crashes', 'sweep']);
 });
 
 it('injects disk, power and clock faults only if `survives` lists them', () => {
@@ -103,7 +103,7 @@ it.each([{}, { survives: ['network', 'kill'] }])(
   'drops responses of dependencies in every scenario without random steps: %j',
   (claims) => {
     const all = series({}, { ...claims, dependencies: { db: { image: 'db:1', port: 1 } } }).filter(
-      ({ scenario }) => scenario !== 'random',
+      ({ scenario }) => scenario !== 'random' && scenario !== 'sweep',
     );
     expect(all.map((options) => nemesesIn(options)[0])).toEqual(all.map(() => 'network:fault=drop-responses:nodes=db'));
   },
@@ -150,9 +150,9 @@ function withAction(survives: readonly string[]) {
 }
 
 it('mixes actions into the scenarios, even if `survives` omits them', () => {
-  const { standard, actions, partitions } = withAction(['kill', 'partition']);
+  const { standard, actions, sweep, partitions } = withAction(['kill', 'partition']);
   expect(standard).toContain('action');
-  expect(actions).toEqual(['action:every=0.5:for=0.1']);
+  expect([actions, sweep]).toEqual([undefined, ['kill', 'partition', 'action']]);
   expect(partitions).toContain('action:fault=none:every=4:for=0.1');
 });
 
@@ -160,14 +160,25 @@ it('narrows the scenarios to the actions that `survives` names', () => {
   expect(withAction(['action:name=compact']).actions).toEqual(['action:name=compact:every=0.5:for=0.1']);
 });
 
-it('pauses threads while leaders change, by the means that the system allows', () => {
+it('gives thread pauses a turn of their own only if there is no sweep to include them', () => {
   const status = async () => ({ isLeader: true });
-  const faultsOf = (changes: Partial<SystemDefinition>) =>
-    scenarioSpecs(requestOf({ backend: 'docker', system: { ...system, definition: { ...database, ...changes } } }))
-      .find(({ scenario }) => scenario === 'thread-pauses')
-      ?.nemeses.map(({ name, options }) => options['method'] ?? name);
+  const holdersOf = (survives: readonly string[]) =>
+    scenarioSpecs(
+      requestOf({ backend: 'docker', system: { ...system, definition: { ...database, status, survives } } }),
+    )
+      .filter(({ source }) => source === 'sweep')
+      .map(({ scenario }) => scenario);
 
-  expect(faultsOf({ status, actions: { transferLeadership: async () => undefined } })).toEqual(['transfer', 'thread']);
-  expect(faultsOf({ status })).toEqual(['partition', 'thread']);
-  expect(faultsOf({ status, survives: ['partition'] })).toBeUndefined();
+  expect(holdersOf(['partition', 'pause', 'kill'])).toEqual(['sweep']);
+  expect(holdersOf(['partition', 'pause'])).toEqual(['thread-pauses']);
+  expect(holdersOf(['partition'])).toEqual([]);
+});
+
+it('pauses threads on a timer if no fault can move the leadership', () => {
+  const definition = { ...database, status: async () => ({ isLeader: true }), survives: ['pause'] };
+  const specs = scenarioSpecs(requestOf({ backend: 'docker', system: { ...system, definition } }));
+  expect(specs.find(({ scenario }) => scenario === 'thread-pauses')).toMatchObject({
+    source: 'timed',
+    nemeses: [{ name: 'pause', options: { method: 'thread' } }],
+  });
 });

@@ -82,25 +82,23 @@ it("covers an action's own events, also late ones on a peer, however busy the lo
   const steady = Array.from({ length: 100 }, (_, index) => `${index % 2 ? 'sync' : 'write'} /data/${index}.wal`);
   const points = new ActionPoints();
   points.learn('leader', [
-    { before: steady, during: [...steady, 'log 12:00:01 took 3ms', 'rename /data/db'], after: steady },
-    { before: steady, during: steady, after: ['remove /data/00af.snap'] },
+    { before: steady, during: [...steady, 'log 12:00:01 took 3ms', 'rename /data/db'] },
+    { before: steady, during: [...steady, 'remove /data/00af.snap'] },
   ]);
   const random = seededRandom(1);
-  const chosen = Array.from({ length: 8 }, () => points.next('leader', random, 'kill')!);
+  const chosen = Array.from({ length: 4 }, () => points.next('leader', random, 'kill')!);
   const names = chosen.map(({ breakpoint: { when, event }, isOnPeer }) => `${isOnPeer ? 'peer ' : ''}${when} ${event}`);
   expect([...new Set(names)].sort()).toEqual([
-    'after log * took *',
-    'after rename /data/db',
-    'after sync /data/*.wal',
+    'before log * took *',
     'before rename /data/db',
-    'peer after remove /data/*.snap',
+    'before sync /data/*.wal',
     'peer before remove /data/*.snap',
   ]);
 });
 
 it('fills the disk at the writes of an action', () => {
   const points = new ActionPoints();
-  points.learn('leader', [{ before: [], during: ['log begin', 'write /data/db.new', 'rename /data/db'], after: [] }]);
+  points.learn('leader', [{ before: [], during: ['log begin', 'write /data/db.new', 'rename /data/db'] }]);
   const random = seededRandom(1);
   const events = Array.from({ length: 8 }, () => points.next('leader', random, 'full')?.breakpoint.event);
   expect(new Set(events)).toEqual(new Set(['write /data/db.new']));
@@ -108,7 +106,7 @@ it('fills the disk at the writes of an action', () => {
 
 it('injects faults into an action that shows no events, and rehearses it for each role', () => {
   const points = new ActionPoints();
-  points.learn('leader', [{ before: [], during: [], after: [] }]);
+  points.learn('leader', [{ before: [], during: [] }]);
   expect(points.next('leader', seededRandom(1), 'kill')?.breakpoint.event).toBe('*');
   expect(points.next('follower', seededRandom(1), 'kill')).toBeNull();
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
-import { crashPoints, timed } from '../../../src/nemesis/sources/timed.ts';
+import { timed } from '../../../src/nemesis/sources/timed.ts';
 import { specOf } from '../../support/spec.ts';
 import { drain } from './drain.ts';
 
@@ -50,10 +50,4 @@ describe('timed', () => {
     const durationsMs = results.faults.map(({ injectedTime, stopTime }) => (stopTime! - injectedTime!) / 1e6);
     expect(new Set(durationsMs)).toEqual(new Set([50]));
   });
-});
-
-it('crashPoints yields the given number of episodes, each with one fault after a write at each node', () => {
-  const episodes = drain(crashPoints, { nemeses: ['power'], timeLimitMs: 60_000, episodeCount: 3 });
-  const step = { wait: { for: 'writes', atEachNode: true }, kind: 'nemesis', nemesis: 0 };
-  expect(episodes).toMatchObject(Array(3).fill({ steps: [step] }));
 });

@@ -145,12 +145,18 @@ describe('the default plan', () => {
 
   it('gives each scenario a turn, the most specialized first, before any has a third', async () => {
     const [test] = await plan({ system: 'examples/rafts/sofajraft/system.ts', backend: 'docker' });
-    const scenarios = test!.queue!.map(({ scenario }) => scenario);
+    const scenarios = test!.queue!.map(({ scenario }) => scenario).filter((name) => name !== 'sweep');
     const firstRound = scenarios.slice(0, new Set(scenarios).size);
-    expect(firstRound.slice(0, 5)).toEqual(['standard', 'random', 'hard-cases', 'thread-pauses', 'crash-points']);
+    expect(firstRound.slice(0, 5)).toEqual(['standard', 'random', 'hard-cases', 'crash-points', 'catch-up']);
     expect(new Set(firstRound)).toEqual(new Set(scenarios));
     const later = scenarios.slice(firstRound.length + 1);
     expect(later.filter((scenario) => scenario === 'random')).toHaveLength(0.75 * later.length);
+  });
+
+  it.each([30, 100, 480])('gives the sweep about half of a night of %d minutes', async (minutes) => {
+    const runs = schedule(await plan(etcd), minutes).filter(({ variant }) => variant?.scenario === 'sweep');
+    const share = runs.reduce((sum, run) => sum + estimateDurationMs(run), 0) / (minutes * 60_000);
+    expect(share).toSatisfy((value: number) => value > 0.4 && value < 0.65);
   });
 
   it("keeps the user's time limit and workload", async () => {
@@ -163,13 +169,14 @@ describe('the default plan', () => {
     const pastRuns: PastNightly[] = [];
     const workloads: string[] = [];
     while (pastRuns.length < 3) {
-      const runs = schedule(await plan({}, pastRuns), 25);
+      const runs = schedule(await plan({}, pastRuns), 45);
       const ofEpisodes = runs.filter(({ variant }) => variant?.scenario === 'random');
       workloads.push(...ofEpisodes.map(({ variant }) => variant!.workload));
       pastRuns.push(pastNightlyOf(runs));
     }
-    expect(workloads.length).toBeGreaterThanOrEqual(9);
-    expect(new Set(workloads).size).toBe(workloads.length);
+    const distinct = [...new Set(workloads)];
+    expect(distinct.length).toBeGreaterThanOrEqual(12);
+    expect(workloads.slice(0, distinct.length)).toEqual(distinct);
   });
 });
 

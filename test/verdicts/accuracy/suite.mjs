@@ -51,6 +51,7 @@ const systems = [
   { is: 'broken', system: 'raft', bug: 'blind-retry' },
   { is: 'correct', system: 'raft', scenario: 'random', docker: true },
   { is: 'broken', system: 'raft', bug: 'stale-read', scenario: 'random', foundBy: 'random' },
+  { is: 'correct', system: 'raft', scenario: 'sweep', docker: true },
 
   { is: 'correct', system: 'examples/library/register/system.ts' },
   { is: 'correct', system: libraryApp, option: 'mistake=none' },
@@ -254,6 +255,8 @@ const systems = [
   styled('stuck', 'bad-refusing-once', 'unique-ids', { foundBy: 'long-outage' }),
   styled('compactor', 'ok-plain', 'set', { docker: true }),
   styled('compactor', 'bad-remove-first', 'set', { foundBy: 'actions' }),
+  styled('swept-compactor', 'ok-plain', 'set', { scenario: 'sweep' }),
+  styled('swept-compactor', 'bad-leftover', 'set', { scenario: 'sweep', docker: true, foundBy: 'sweep' }),
   styled('full-compactor', 'ok-plain', 'set', { docker: true }),
   styled('full-compactor', 'bad-rename-anyway', 'set', { foundBy: 'actions' }),
   styled('files', 'ok-plain', 'set'),

@@ -12,14 +12,19 @@ export function agentBreakpoints(linkOf: (node: string) => AgentLink): Breakpoin
   let watchCount = 0;
   // Without a breakpoint, a watch records all of the node's events. With one, it records only the
   // event that triggers the breakpoint, so any event means that the node has reached it.
-  const watch = async (node: string, breakpoint: ScopedBreakpoint | null, onReached?: () => void): Promise<Watch> => {
+  const watch = async (
+    node: string,
+    breakpoint: ScopedBreakpoint | null,
+    peers: readonly string[] = [],
+    onReached?: (event: string) => void,
+  ): Promise<Watch> => {
     const watchId = ++watchCount;
-    await linkOf(node).request('watch', { watchId, breakpoint });
+    await linkOf(node).request('watch', { watchId, breakpoint, peers });
     return {
       take: async () => {
         const events = await linkOf(node).request('takeEvents', { watchId });
-        if (events.length > 0) {
-          onReached?.();
+        if (events[0] !== undefined) {
+          onReached?.(events[0]);
         }
         return events;
       },
@@ -27,8 +32,8 @@ export function agentBreakpoints(linkOf: (node: string) => AgentLink): Breakpoin
     };
   };
   return {
-    record: (node) => watch(node, null),
-    set: (node, breakpoint, onReached) => watch(node, { ...breakpoint, scope: 'node' }, onReached),
+    record: (node, peers) => watch(node, null, peers),
+    set: (node, breakpoint, onReached, peers) => watch(node, { ...breakpoint, scope: 'node' }, peers, onReached),
     holdThread: (node, point) => watch(node, { ...point, when: 'before', scope: 'thread' }),
   };
 }

@@ -9,7 +9,7 @@ import type { Operation } from '../../../history/operation.ts';
 
 type HistoryMigration = (history: Iterable<Operation>) => Iterable<Operation>;
 
-const historyMigrations: readonly HistoryMigration[] = [fromVersion0, fromOneGroup];
+const historyMigrations: readonly HistoryMigration[] = [fromVersion0, fromOneGroup, fromBeforeSweeps];
 
 /** The version of the events that a run records. */
 export const historyFormat = historyMigrations.length;
@@ -66,6 +66,11 @@ function* fromVersion0(history: Iterable<Operation>): Generator<Operation> {
 
 /** Version 2 adds groups. An event that names none is about the group of all serving nodes. */
 function fromOneGroup(history: Iterable<Operation>): Iterable<Operation> {
+  return history;
+}
+
+/** Version 3 adds the steps and results of sweeps to episodes. */
+function fromBeforeSweeps(history: Iterable<Operation>): Iterable<Operation> {
   return history;
 }
 

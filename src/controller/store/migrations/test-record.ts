@@ -15,7 +15,26 @@ export const testMigrations: readonly Migration[] = [
   fromUnversioned,
   // Version 2 adds the optional `group` of planned episodes and faults.
   (test) => test,
+  // Version 3 adds sweeps, which replace the source `crash-points`.
+  ({ options, shrunkFrom, ...test }) => ({
+    ...test,
+    options: withoutCrashPoints(options),
+    ...(isRecord(shrunkFrom) && { shrunkFrom: { ...shrunkFrom, options: withoutCrashPoints(shrunkFrom['options']) } }),
+  }),
 ];
+
+const maxCrashPoints = 1000;
+
+/** Plans the episodes that the source yielded: one fault each time that all nodes had written. */
+function withoutCrashPoints(options: unknown): unknown {
+  if (!isRecord(options) || options['source'] !== 'crash-points') {
+    return options;
+  }
+  const wait = { for: 'writes', atEachNode: true };
+  const episode = { electionMs: 100, steps: [{ wait, forMs: 10, kind: 'nemesis', nemesis: 0 }] };
+  const length = Math.min(Number(options['episodes'] ?? maxCrashPoints), maxCrashPoints);
+  return { plannedEpisodes: Array.from({ length }, () => episode), ...options, source: 'timed' };
+}
 
 function fromUnversioned(test: Fields): Fields {
   const { options, shrunkFrom } = test;

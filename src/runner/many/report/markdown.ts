@@ -15,6 +15,7 @@ import {
   reproduceCommand,
   titleOf,
 } from './format.ts';
+import { describeSweeps } from './sweep-section.ts';
 
 const maxInconclusiveReasons = 10;
 const maxWarnings = 10;
@@ -42,6 +43,7 @@ export function renderMarkdown(nightly: Summary): string {
   if (coverage.length > 0) {
     parts.push(`The runs tested ${formatCoverage(coverage)}.`);
   }
+  parts.push(...describeSweeps(nightly).map((line) => `Sweep: ${escapeMarkdown(line)}.`));
   parts.push(...nightly.notTested.map((gap) => `Not tested: ${escapeMarkdown(shortenError(gap, 400))}`));
 
   parts.push('See `index.html` in the folder of these runs for all tests, run reports and trends.');

@@ -15,6 +15,7 @@ import { entriesOf } from '../symptoms.ts';
 import { coverageSection } from './coverage-section.ts';
 import { failuresSection } from './failures-section.ts';
 import { commitSuffix, dateOf, formatRunCounts, isPassedShard } from './format.ts';
+import { sweepSection } from './sweep-section.ts';
 import { trendsData, trendsSection } from './trends-section.ts';
 
 /**
@@ -39,6 +40,7 @@ ${failuresSection(nightly, nightlyRuns.slice(-maxTableNights))}
 ${inconclusiveSection(nightly)}
 ${warningsSection(nightly)}
 ${coverageSection(nightly, pastRuns)}
+${sweepSection(nightly)}
 ${testsSection(nightly)}
 ${hasTrends && trendsSection(recentRuns, nightly.failures.flatMap(entriesOf))}
 ${aboutSection(nightly)}

@@ -1,6 +1,7 @@
 // The versions of the files of nightly runs. Each list has one migration for each earlier version,
 // so its length is the current version. Version 0 is that of bb935655 and 88866a64e, which wrote
-// none. The other files of this folder turn the shapes of the first into those of the second.
+// none. The other files of this folder turn the shapes of the first into those of the second. The
+// last migration of each list but the manifest's makes room for sweeps.
 
 import type { Migration } from '../../../base/stored-format.ts';
 import { type Fields, isRecord } from '../../../base/value-checks.ts';
@@ -15,7 +16,7 @@ const unchanged: Migration = (document) => document;
 
 export const manifestMigrations: readonly Migration[] = [(manifest) => addRelease(migrateManifest(manifest))];
 
-export const recordMigrations: readonly Migration[] = [unchanged];
+export const recordMigrations: readonly Migration[] = [unchanged, unchanged];
 
 export const ledgerMigrations: readonly Migration[] = [
   (stored) => {
@@ -29,17 +30,20 @@ export const ledgerMigrations: readonly Migration[] = [
       ...mapField(ledger, 'nights', (night) => ({ isComplete: true, ...night })),
     };
   },
+  unchanged,
 ];
 
 /** The comment that a GitHub issue hides. */
 export const markerMigrations: readonly Migration[] = [
   (marker) => mapField(marker, 'entries', (entry) => addRelease(migrateEntry(entry))),
+  unchanged,
 ];
 
 /** Summaries have had a version from the start, but both releases called theirs 1. */
 export const summaryMigrations: readonly Migration[] = [
   unchanged,
   (summary) => mapField(migrateSummary(summary), 'failures', addRelease),
+  (summary) => ({ sweeps: [], ...summary }),
 ];
 
 function objectsIn(list: unknown): readonly Fields[] {

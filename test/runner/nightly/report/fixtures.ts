@@ -23,7 +23,8 @@ export function passingNightly(): Summary {
   );
   const simulated = testOf({ backend: 'sim', workload: null, nemesis: null, nodes: null }, 1450);
   return {
-    format: 2,
+    format: 3,
+    sweeps: [],
     shard: null,
     hasLedger: true,
     notTested: [],

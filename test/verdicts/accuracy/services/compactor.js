@@ -1,6 +1,7 @@
 // Sets in a log on one node, which an operator compacts. `bad-remove-first` has no log for an
 // instant, and loses everything if it crashes just then. `bad-rename-anyway` replaces its log even
-// if the disk had no space for the new one.
+// if the disk had no space for the new one. `bad-leftover` takes the file of an interrupted
+// compaction for its own.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, unlinkSync, writeSync } from 'node:fs';
 import { serve } from './serve.js';
 
@@ -30,7 +31,9 @@ serve({
     entries.filter((entry) => entry.startsWith(`<${set}=`)).map((entry) => Number(entry.slice(set.length + 2, -1))),
   compact() {
     try {
-      writeAndSync(`${path}.new`, 'w', entries.join(''));
+      if (process.env.STYLE !== 'bad-leftover' || !existsSync(`${path}.new`)) {
+        writeAndSync(`${path}.new`, 'w', entries.join(''));
+      }
     } catch (error) {
       if (process.env.STYLE === 'bad-rename-anyway') {
         renameSync(`${path}.new`, path);
