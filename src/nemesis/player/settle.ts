@@ -126,12 +126,29 @@ export async function awaitCatchUp(stage: Stage, isAbandoned = () => false): Pro
     if (!episode.settlesSilently) {
       await watch.forWritesAtEachNode();
     }
-    await watch.sleep(2);
+    await (episode.sweep === undefined ? watch.sleep(2) : awaitApplied(stage));
   }
   if (!isCaughtUp) {
     return 'behind';
   }
   return all.every((each) => each.isComplete()) ? 'complete' : 'unproven';
+}
+
+/**
+ * A sweep has hundreds of strikes to make, so it cuts that time short. It waits once for each
+ * fault, and only until the members of its group have applied as much as any had at first.
+ */
+async function awaitApplied(stage: Stage): Promise<void> {
+  const { watch, faults } = stage;
+  if (faults.all.length === stage.awaitedFaults) {
+    return;
+  }
+  stage.awaitedFaults = faults.all.length;
+  const readIndexes = async (): Promise<readonly number[]> =>
+    (await watch.statuses(watch.nodes)).flatMap(({ applied }) => (typeof applied === 'object' ? applied.index : []));
+  const goal = Math.max(0, ...(await readIndexes()));
+  const haveApplied = async () => (await readIndexes()).filter((index) => index >= goal).length === watch.nodes.length;
+  await (goal > 0 ? watch.until(haveApplied, watch.timeoutMs('event')) : watch.sleep(2));
 }
 
 /** Follows one group. `poll` resolves to whether it has caught up, as far as it can show that. */

@@ -24,6 +24,8 @@ export interface Stage {
   isStuck: boolean;
   /** When the leader was lost, if no other fault has been active since. */
   leaderLostNs: number | null;
+  /** How many of its faults a sweep has given the nodes time to recover from. */
+  awaitedFaults: number;
 }
 
 export function createStage(episode: Episode, number: number, deps: PlayerDeps, countdown: Countdown): Stage {
@@ -32,5 +34,6 @@ export function createStage(episode: Episode, number: number, deps: PlayerDeps, 
   const faults = new ActiveFaults(deps, number, countdown);
   const roles = new Roles(deps.cluster, view, deps.writes, faults);
   const load = new EpisodeLoad(deps, watch, roles);
-  return { episode, view, deps, countdown, watch, faults, roles, load, isStuck: false, leaderLostNs: null };
+  const state = { isStuck: false, leaderLostNs: null, awaitedFaults: 0 };
+  return { episode, view, deps, countdown, watch, faults, roles, load, ...state };
 }

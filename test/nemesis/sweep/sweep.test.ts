@@ -1,5 +1,6 @@
 // @module-tag integration
 
+import { join } from 'node:path';
 import * as v from 'valibot';
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
@@ -7,7 +8,7 @@ import { commandOf } from '../../../src/controller/spec/command.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { specToRepeat } from '../../../src/controller/store/run-folder.ts';
 import { selectionOfFailure, sweptBy } from '../../../src/controller/swept.ts';
-import { episodesOf } from '../../../src/history/events.ts';
+import { episodesOf, eventsOf } from '../../../src/history/events.ts';
 import { progressOf } from '../../../src/nemesis/sweep/progress.ts';
 import { selectionType } from '../../../src/nemesis/sweep/selection.ts';
 import { specOf } from '../../support/spec.ts';
@@ -69,4 +70,17 @@ it.each([
   const { results } = await simulateRun(spec);
   expect(results.faults.length).toBeGreaterThan(0);
   expect(results).toMatchObject({ valid: 'unknown', summary: expect.stringContaining('had finished a strike') });
+});
+
+it('goes on as soon as `applied` shows that the nodes have caught up', async () => {
+  const system = await loadSystem(join(import.meta.dirname, 'without-commit-index.mjs'));
+  const surveyMs = async (applied: string) => {
+    const spec = specOf({ backend: 'sim', system, systemOptions: { applied }, sweep: { causes: ['start'] } }, 1);
+    const { operations } = await simulateRun({ ...spec, episodes: 2 }, { system: system.definition });
+    const { time, episode } = episodesOf(operations)[1]!;
+    expect(episode).toMatchObject({ electionMs: 1000, sweep: { cause: 'start' } });
+    return (eventsOf(operations, 'episode')[1]!.time! - time!) / 1e6;
+  };
+  // Without it, the nodes get two election timeouts, but only once.
+  expect((await surveyMs('no')) - (await surveyMs('yes'))).toSatisfy((ms) => ms > 1000 && ms < 3000);
 });
