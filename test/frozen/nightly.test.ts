@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { renderIndex } from '../../src/cli/serve/index-page.ts';
 import { recordFormat } from '../../src/runner/many/record-file.ts';
-import { type Summary, summaryFormat } from '../../src/runner/many/summary.ts';
+import { type Ledger, type Summary, summaryFormat } from '../../src/runner/many/summary.ts';
 import { entriesOf } from '../../src/runner/many/symptoms.ts';
 import { readNightly, readSummary } from '../../src/runner/nightly/folder.ts';
 import { readLedger } from '../../src/runner/nightly/ledger.ts';
@@ -68,6 +68,17 @@ describe.each(samplesOf('ledger-*'))('%s', (sample) => {
       expect(renderIndex({ runs: copy, nightly: copy })).toMatch(/<h2>Nightly runs.*INVALID.*2 new failures/s);
     }));
 });
+
+it.each(samplesOf('swept'))('%s keeps what its sweep has seen', (sample) =>
+  withCopy(sample, async (copy) => {
+    const { sweeps } = readJson(copy, 'ledger.json') as Ledger;
+    expect(sweeps?.[0]?.memory.points.length).toBeGreaterThan(0);
+    expect(readLedger(copy).sweeps).toEqual(sweeps);
+    const [id = ''] = globSync('2*', { cwd: copy });
+    const { summary } = merge(join(copy, 'merged'), join(copy, id));
+    expect(summary.sweeps).toEqual((readJson(join(copy, id), 'summary.json') as Summary).sweeps);
+  }),
+);
 
 it.each(samplesOf('shard-1').map((path) => dirname(path)))('the shards of %s merge', (sample) =>
   withCopy(sample, async (copy) => {

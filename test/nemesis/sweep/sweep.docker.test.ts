@@ -37,22 +37,17 @@ describe.skipIf(!(await needsDocker()))('the sweep in Docker', { tags: 'slow' },
     }),
   );
 
-  it('remembers a fatal strike in the ledger, and repeats it only as a retest', { timeout: 900_000 }, () =>
+  it('goes on where the last night has stopped', () =>
     withDirectory(async (directory) => {
-      const options =
-        '--backend docker --option style=bad-leftover --sweep cause=action:strike=kill --time-limit 40 --seeds 1';
-      const night = async () => {
-        const args = ['nightly', '--system', compactor, ...options.split(' '), '--nightly-dir', directory, '--json'];
-        return JSON.parse((await run(args)).stdout);
+      const options = '--backend docker --option style=ok-plain --sweep cause=action:strike=kill --time-limit 22';
+      const struckByNight = async () => {
+        const args = ['nightly', '--system', compactor, ...options.split(' '), '--seeds', '1', '--json'];
+        const { valid, sweeps } = JSON.parse((await run([...args, '--nightly-dir', directory])).stdout);
+        expect(valid).toBe(true);
+        return sweeps[0].strikes.struck;
       };
-      const first = await night();
-      const [fatal] = first.sweeps[0].fatal;
-      expect(first.failures[0].example.command).toContain(fatal);
-
-      const second = await night();
-      expect(second.failures[0]).toMatchObject({ state: 'ongoing' });
-      expect(second.sweeps[0].fatal).toContain(fatal);
-      expect(second.sweeps[0].strikes.struck).toBeGreaterThan(first.sweeps[0].strikes.struck);
-    }),
-  );
+      const first = await struckByNight();
+      expect(first).toBeGreaterThan(0);
+      expect(await struckByNight()).toBeGreaterThan(first);
+    }));
 });
