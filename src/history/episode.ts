@@ -309,7 +309,7 @@ export const playedEpisode = v.object({
   /** How long the cluster took to replace a lost leader, each time that this was measured. */
   failoversMs: v.array(v.number()),
   hardCase: v.optional(hardCase),
-  /** What its wait for a `survey` has seen. */
+  /** The points that its wait for a `survey` has seen. */
   points: v.optional(v.array(seenPoint)),
   /** Whether a node was struck at its `point`. Absent if the cluster has no breakpoints. */
   isReached: v.optional(v.boolean()),

@@ -42,7 +42,7 @@ export interface CheckedRun extends Results {
   /** The rule of Raft whose violation `cause` quotes, if it does. */
   readonly causeRule?: string | undefined;
   /**
-   * What the run's sweep has learned, for later runs.
+   * The memory that the sweep of this run adds, for later runs.
    *
    * @internal
    */

@@ -89,7 +89,7 @@ class EpisodePlayer {
   /** The steps that have a time of their own, and go on while later ones are taken. */
   readonly #background: Promise<void>[] = [];
   #hardCase: HardCaseValue | undefined;
-  /** What the wait of a sweep has found. */
+  /** The result of the wait of a sweep. */
   #swept: Pick<PlayedEpisode, 'points' | 'isReached'> = {};
 
   constructor(stage: Stage, routine: readonly string[], tallies: Tallies) {

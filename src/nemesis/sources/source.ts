@@ -38,7 +38,7 @@ export interface SourceContext {
   readonly episodeCount: number | undefined;
   /** How long the run may exceed its time limit, so that each fault and hard case gets its turn. */
   readonly overtimeMs: number;
-  /** What a sweep is limited to. */
+  /** The limits of a sweep. */
   readonly selection?: Selection | undefined;
   readonly recall?: Recall | undefined;
   /** The time until the time limit. Negative afterwards. */
@@ -47,7 +47,7 @@ export interface SourceContext {
   drawEpisode(random: Random, vocabulary: Vocabulary, nth: number): Episode;
 }
 
-/** What earlier runs of a test have swept, and which pairs fall to this shard. */
+/** The memory of earlier runs of a test, and the pairs that fall to this shard. */
 export interface Recall {
   readonly memory: SweepMemory;
   readonly share?: Share | undefined;

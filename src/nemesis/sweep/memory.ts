@@ -1,4 +1,4 @@
-// What a sweep knows: the points that its surveys have seen, and what it has tried at each.
+// The memory of a sweep has the points that its surveys have seen, and the attempts at each.
 //
 // Memories are merged by taking the larger of any two figures. So it does not matter in which order
 // runs and shards report, or how often a night is recorded.

@@ -2,7 +2,7 @@
 
 import type { FaultStepKind, RoleStep, StepWait } from '../../history/episode.ts';
 
-/** What a run may do to one group. */
+/** The faults and actions that a run may use on one group. */
 export interface Means {
   readonly kinds: readonly FaultStepKind[];
   /** The names of the system's actions, if the run may call them. */

@@ -270,7 +270,7 @@ export interface Ledger {
   /** The nightly runs, oldest first. */
   readonly nights: readonly PastNightly[];
   readonly failures: readonly LedgerEntry[];
-  /** What the sweep of each test knows, the most recent last. */
+  /** The memory of the sweep of each test, the most recent last. */
   readonly sweeps?: readonly { readonly test: string; readonly memory: SweepMemory }[];
 }
 
