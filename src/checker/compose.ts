@@ -174,8 +174,10 @@ function mergeKeyResults(all: readonly KeyResult[]): CheckerResult {
   const deciding = informative.length > 0 ? informative : all;
   const valid = mergeValidity(deciding.map(({ result }) => result.valid));
 
+  // Only a few anomalies are listed, and the first to show says most about the cause. A key that was
+  // no longer in use may show the same loss only in its final read.
   const findings = new AnomalyCollector();
-  for (const { key, result } of all) {
+  for (const { key, result } of all.toSorted((a, b) => firstProofIndex(a) - firstProofIndex(b))) {
     findings.addAll({ ...result, anomalies: result.anomalies.map((anomaly) => withKey(key, anomaly)) });
   }
   findings.acknowledgedWrites = sumOf(all, ({ result }) => result.acknowledgedWrites ?? 0);
@@ -188,6 +190,12 @@ function mergeKeyResults(all: readonly KeyResult[]): CheckerResult {
   const untestedNote = untestedCount === 0 ? '' : `; ${plural(untestedCount, 'other key')} had nothing to check`;
   const reason = describeKeys(untested ? deciding : tested, all.length, valid) + untestedNote + ignoredNote;
   return { valid, untested, reason, ...findings.result(), stats: keyStats(all) };
+}
+
+/** The history index at which the first of a key's listed anomalies was proven. */
+function firstProofIndex({ result }: KeyResult): number {
+  const ends = result.anomalies.flatMap(({ operations }) => operations.toSorted((a, b) => a - b).slice(-1));
+  return ends.reduce((a, b) => Math.min(a, b), Number.MAX_SAFE_INTEGER);
 }
 
 const verdictPhrases = { true: 'are valid', false: 'are invalid', unknown: 'could not be checked' };

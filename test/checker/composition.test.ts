@@ -88,6 +88,19 @@ describe('independent keys', () => {
     expect(result.reason).toContain('1 of 2 keys are invalid');
   });
 
+  it('list the anomalies of the key that showed them first', () => {
+    const elements = Array.from({ length: 12 }, (_, index) => index + 1);
+    const losses = sequential(
+      ...elements.map((element) => [0, 'add', element, element, 'retired'] as const),
+      [0, 'add', 1, 1, 'in use'],
+      [0, 'read', null, [], 'in use'],
+      [0, 'read', null, [], 'retired'],
+    );
+    const { anomalies, unlisted } = independently((part) => checkSetFull(part))(losses);
+    expect(anomalies[0]).toMatchObject({ kind: 'lost', details: { key: 'in use' } });
+    expect(unlisted).toEqual({ lost: 3 });
+  });
+
   it('do not split a history without keys', () => {
     expect(independently(checkCounter)(sequential([0, 'add', 1, 1], [0, 'read', null, 1])).valid).toBe(true);
   });

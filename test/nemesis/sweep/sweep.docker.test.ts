@@ -50,4 +50,13 @@ describe.skipIf(!(await needsDocker()))('the sweep in Docker', { tags: 'slow' },
       expect(first).toBeGreaterThan(0);
       expect(await struckByNight()).toBeGreaterThan(first);
     }));
+
+  it('puts a loss down to its strike, which the ledger remembers as fatal', () =>
+    withDirectory(async (directory) => {
+      const options = '--backend docker --option style=bad-leftover --sweep cause=action:strike=kill --seeds 1 --json';
+      const args = ['nightly', '--system', compactor, ...options.split(' '), '--nightly-dir', directory];
+      const { sweeps, failures } = JSON.parse((await run(args)).stdout);
+      expect(sweeps[0].fatal).toEqual([expect.stringContaining('/data/log')]);
+      expect(failures[0].example.command).toContain(sweeps[0].fatal[0]);
+    }));
 });
