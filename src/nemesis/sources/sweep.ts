@@ -5,7 +5,7 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { Episode, RoleStep } from '../../history/episode.ts';
 import { canLoseMember, nemesesFor } from '../aim.ts';
 import { type Cause, routineCause, traitsOfCause } from '../sweep/causes.ts';
-import { emptyMemory, lessonOf, mergeMemories, type SweepMemory } from '../sweep/memory.ts';
+import { emptyMemory, fatalCauses, lessonOf, mergeMemories, type SweepMemory } from '../sweep/memory.ts';
 import { drawWeighted, nextTask, type Task } from '../sweep/order.ts';
 import { occurrenceOf } from '../sweep/points.ts';
 import { type Repertoire, repertoireOf, sweepStepsOf } from '../sweep/repertoire.ts';
@@ -18,6 +18,8 @@ import { about, groupField, preferring, type SourceContext, timeoutEstimateMs } 
 const lateShare = 0.2;
 /** A run that has surveyed nothing by this episode repeats a survey, since servers change. */
 const resurveyEpisode = 3;
+/** This share of the runs gives one fatal cause another chance, since it may fail only sometimes. */
+const retryShare = 1 / 3;
 
 export function* sweep(context: SourceContext): Iterable<Episode> {
   const { selection = {}, episodeCount = Number.POSITIVE_INFINITY } = context;
@@ -36,6 +38,7 @@ class SweepPlanner {
   readonly #context: SourceContext;
   readonly #selection: Selection;
   readonly #durationMs: number;
+  readonly #retried: string | undefined;
   #memory: SweepMemory;
   #knowsRoutine = false;
   /** Whether this run has surveyed any other cause. */
@@ -48,6 +51,8 @@ class SweepPlanner {
     this.#selection = selection;
     this.#durationMs = context.remainingMs();
     this.#memory = context.recall?.memory ?? emptyMemory;
+    const fatal = fatalCauses(this.#memory);
+    this.#retried = fatal.length > 0 && context.random.fraction() < retryShare ? context.random.pick(fatal) : undefined;
   }
 
   /** Returns undefined if nothing more can be tested. */
@@ -144,6 +149,7 @@ class SweepPlanner {
       causes,
       isAllowed: (strike) => (weakens(strike) ? mayWeaken : this.#weakening === undefined),
       isPreferred: (strike) => weakens(strike) || !isLate,
+      retried: this.#retried,
       share: recall?.share,
       random,
     });

@@ -38,8 +38,8 @@ export type KnownPoint = ValueOf<typeof knownPoint>;
 export const memorySchema = v.object({
   ...repertoireSchema.entries,
   /**
-   * The latest round in which each cause was surveyed. A cause with a `signature` is fatal: it has
-   * led to that failure without any strike.
+   * The latest round in which each cause was surveyed. A cause with a `signature` has led to that
+   * failure without any strike.
    */
   surveys: v.array(v.object({ cause: v.string(), round, signature: v.exactOptional(v.string()) })),
   points: v.array(knownPoint),
@@ -129,8 +129,13 @@ export function lessonOfFatalCause({ sweep }: Episode, signature: string): Sweep
   return { ...emptyMemory, ...sweep?.repertoire, surveys };
 }
 
-export function fatalCauses({ surveys }: SweepMemory): readonly string[] {
-  return surveys.filter(({ signature }) => signature !== undefined).map(({ cause }) => cause);
+/** A cause in which a strike has passed can be survived, so its failure was a matter of chance. */
+export function fatalCauses({ surveys, points }: SweepMemory): readonly string[] {
+  const hasPassed = (name: string) =>
+    points.some(({ cause, attempts }) => cause === name && attempts.some(({ outcome }) => outcome === 'passed'));
+  return surveys
+    .filter(({ cause, signature }) => signature !== undefined && !hasPassed(cause))
+    .map(({ cause }) => cause);
 }
 
 /** Forgets the causes and strikes whose failures have been fixed, so that they come first. */

@@ -31,6 +31,8 @@ interface Choice {
   readonly isAllowed: (strike: StrikeName) => boolean;
   /** Whether it should come now, if it is due in this round. */
   readonly isPreferred: (strike: StrikeName) => boolean;
+  /** A fatal cause that gets another chance. */
+  readonly retried?: string | undefined;
   readonly share: Share | undefined;
   readonly random: Random;
 }
@@ -41,11 +43,14 @@ const surveyWeight = 3;
 /** Returns undefined if there is nothing but the routine to survey. */
 export function nextTask(memory: SweepMemory, choice: Choice): Task | undefined {
   const { isAllowed, random } = choice;
-  const fatal = fatalCauses(memory);
+  const fatal = fatalCauses(memory).filter((name) => name !== choice.retried);
   const harmless = choice.causes.filter(({ name }) => name !== routineCause && !fatal.includes(name));
   const causes = harmless.length > 0 ? harmless : choice.causes.filter(({ name }) => name !== routineCause);
   const pairs = pairsOf(memory);
-  const surveyRound = ({ name }: Cause) => memory.surveys.find(({ cause }) => cause === name)?.round ?? 0;
+  // The failure of a fatal cause may have ended its only survey.
+  const isBlank = (name: string) => name === choice.retried && !memory.points.some(({ cause }) => cause === name);
+  const surveyRound = ({ name }: Cause) =>
+    isBlank(name) ? 0 : (memory.surveys.find(({ cause }) => cause === name)?.round ?? 0);
   const latest = Math.max(1, ...causes.map(surveyRound), ...pairs.map(({ attempt }) => attempt?.round ?? 0));
 
   const surveys = causes.map((cause) => ({ cause, round: surveyRound(cause) }));

@@ -69,6 +69,15 @@ it('avoids a cause that fails without a strike, until that is fixed', () => {
   expect(sweepOn(withoutFixed(memory, ['crash']), 1).tasks).toEqual(['survey lag/600']);
 });
 
+it('takes a cause back that has failed only by chance', () => {
+  const earlier = { ...emptyMemory, surveys: [{ cause: 'lag/600', round: 1, signature: 'crash' }] };
+  const { tasks, learned } = sweepOn(earlier, round, { retried: 'lag/600' });
+  expect(tasks).toEqual(expect.arrayContaining(['survey lag/600', 'kill lag/600 rename /db']));
+  const memory = mergeMemories(earlier, learned);
+  expect(progressOf(memory).fatal).toEqual([]);
+  expect(sweepOn(memory, round).tasks).toContain('kill lag/600 rename /db');
+});
+
 it('divides the pairs among shards that cannot talk', () => {
   const shards = [1, 2].map((number) =>
     sweepOn(emptyMemory, 2 * round, { seed: number, share: { number, count: 2, salt: 7 } }),

@@ -16,13 +16,14 @@ export const events: Readonly<Record<string, readonly string[]>> = {
 interface Setting {
   readonly seed?: number;
   readonly share?: Share;
+  readonly retried?: string;
   readonly server?: typeof events;
   readonly outcomeOf?: (name: string) => Attempt['outcome'];
 }
 
 /** Returns the tasks, as `kill start truncate /wal` or `survey start`, and what they have taught. */
 export function sweepOn(earlier: SweepMemory, count: number, setting: Setting = {}) {
-  const { seed = 1, share, server = events, outcomeOf = () => 'passed' } = setting;
+  const { seed = 1, share, retried, server = events, outcomeOf = () => 'passed' } = setting;
   const causes = Object.keys(server).map(
     (name): Cause => ({ name, focus: 'follower', preparation: [], work: [], cost: 1 }),
   );
@@ -31,7 +32,8 @@ export function sweepOn(earlier: SweepMemory, count: number, setting: Setting = 
     surveys: [{ cause, round }],
     points: server[cause]!.map((event) => ({ cause, on: 'focus', when: 'before', event, count: 1, attempts: [] })),
   });
-  const choice = { causes, isAllowed: () => true, isPreferred: () => true, share, random: seededRandom(seed) };
+  const random = seededRandom(seed);
+  const choice = { causes, isAllowed: () => true, isPreferred: () => true, retried, share, random };
 
   let learned: SweepMemory = { ...surveyOf('write', 1), causes: Object.keys(server), strikes: ['kill', 'hold'] };
   const tasks = Array.from({ length: count }, () => {
