@@ -149,7 +149,11 @@ export class EpisodeLoad {
 
   /** Takes a step that makes clients write. Resolves to its sentence, or null if it is skipped. */
   async write(step: RoleStep): Promise<string | null> {
-    const countWrites = this.#watch.writeCounter();
+    const { writes } = this.#deps;
+    const earlier = writes.acknowledgedWrites();
+    // The watch knows only the latest writes, which a given amount may exceed.
+    const countWrites =
+      step.amount === undefined ? this.#watch.writeCounter() : () => writes.acknowledgedWrites() - earlier;
     if (step.kind === 'write') {
       await this.#writeSome(step, countWrites);
     } else if (step.kind === 'fill-log') {
