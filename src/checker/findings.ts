@@ -104,7 +104,12 @@ function toFinding(kinds: readonly string[], severity: Severity, evidence: Evide
   const liveTimesNs = eventsOf(events, 'anomaly').flatMap(({ value }) =>
     kinds.includes(value.kind) ? value.timeNs : [],
   );
-  const timesNs = [...provenTimes(collectProofs(kinds, evidence), overview), ...liveTimesNs].sort((a, b) => a - b);
+  // A line of a log cites no operation.
+  const loggedNs = eventsOf(events, 'node-logs')
+    .flatMap(({ value }) => value.failing)
+    .flatMap(({ kind: logged, timeNs }) => (timeNs !== undefined && kinds.includes(logged) ? timeNs : []));
+  const provenNs = provenTimes(collectProofs(kinds, evidence), overview);
+  const timesNs = [...provenNs, ...liveTimesNs, ...loggedNs].sort((a, b) => a - b);
   const episode = episodeAt(events, timesNs);
   const powerCuts = lastLosses(faults, events, episode?.shownNs ?? timesNs[0]);
 

@@ -5,7 +5,7 @@ import { plural } from '../base/format.ts';
 import type { Finding, Results } from '../checker/verdict.ts';
 import { earlyEnds } from '../history/early-end.ts';
 import type { Episode, PlayedEpisode } from '../history/episode.ts';
-import { episodesOf, eventsOf } from '../history/events.ts';
+import { episodesOf, eventsOf, isEventStart } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { routineCause } from '../nemesis/sweep/causes.ts';
 import { lessonOf, lessonOfFatalCause, mergeMemories, type SweepMemory } from '../nemesis/sweep/memory.ts';
@@ -64,11 +64,19 @@ function suspectsOf(
 
   // The final phases have faults of their own. But a stuck cluster is only judged there.
   const isStuck = warnings.some(({ topic }) => topic === earlyEnds.stuck || topic === earlyEnds.dead);
-  const isLate = hasEnded && number === episodes.length && !isStuck;
+  const isLate = hasEnded && number === episodes.length && !isStuck && !showsInAftermath(finding, episodes, history);
   if (isLate) {
     return between.length > 1 ? between : [];
   }
   return between.length > 0 ? between : episodes.filter(({ played }) => played.number === firstNumber);
+}
+
+/** If time ends an episode, its nodes recover only in the final phases, before those add faults. */
+function showsInAftermath({ episode }: Finding, episodes: readonly SweptEpisode[], history: readonly Operation[]) {
+  const finalFaults = ['closing-actions', 'final-restart', 'final-power-cut'] as const;
+  const next = history.find((operation) => finalFaults.some((name) => isEventStart(operation, name)));
+  const untilNs = next?.time ?? Number.POSITIVE_INFINITY;
+  return episodes.at(-1)?.played.isCutShort === true && (episode?.shownNs ?? untilNs) < untilNs;
 }
 
 /** Otherwise the finding goes back to the faults of the episode's cause. */

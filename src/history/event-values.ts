@@ -225,6 +225,8 @@ const logMatch = v.object({
   text: v.string(),
   /** The type and top frames of the error, if the line belongs to a stack trace. */
   stack: v.optional(v.string()),
+  /** When a container printed the line. Only lines that fail the run have it. */
+  timeNs: v.optional(v.number()),
 });
 export type LogMatch = ValueOf<typeof logMatch>;
 

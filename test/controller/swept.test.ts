@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
 import { selectionOfFailure, sweptBy } from '../../src/controller/swept.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { progressOf } from '../../src/nemesis/sweep/progress.ts';
 import { specOf } from '../support/spec.ts';
 
 const spec = specOf({ backend: 'docker', scenario: 'sweep' }, 1);
@@ -56,4 +57,22 @@ it('blames the cause for a failure that shows before the strike', () => {
   expect(surveys).toEqual([{ cause: 'start', round: 1, signature: 'crash' }]);
   expect(points).toMatchObject([{ event: 'sync /a', attempts: [{ outcome: 'passed' }] }]);
   expect(selectionOfFailure(spec, history, results)).toEqual({ causes: ['start'] });
+});
+
+it.each([
+  ['before', 45, 'passed passed fatal'],
+  ['after', 55, 'unchecked unchecked'],
+])('judges a crash that follows an unfinished episode, %s the final restart', (_, crashIndex, outcomes) => {
+  const unfinished = history
+    .with(39, { ...history[39]!, value: { ...(history[39]!.value as object), isCutShort: true } })
+    .with(50, { index: 50, time: 50, process: 'nemesis', type: 'invoke', f: 'final-restart', value: ['n1'] });
+  const { points } = sweptBy(spec, unfinished, resultsOf(false, [crashIndex]))!;
+  expect(points.flatMap(({ attempts }) => attempts.map(({ outcome }) => outcome)).join(' ')).toBe(outcomes);
+});
+
+it('remembers the occurrence at which a strike was fatal', () => {
+  const later = JSON.parse(JSON.stringify(history).replaceAll('"nth":1', '"nth":3'));
+  const memory = sweptBy(spec, later, resultsOf(false, [25]))!;
+  const { fatal } = progressOf({ ...memory, causes: ['start'], strikes: ['kill'] });
+  expect(fatal).toEqual(['cause=start:strike=kill:nth=3:before=sync /b']);
 });

@@ -1,12 +1,15 @@
 import { readFileSync, readSync } from 'node:fs';
+import { basename } from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
 import * as v from 'valibot';
 import { listDirectory, resolveFile } from '../../base/real/folder-files.ts';
 import { openFile } from '../../base/real/open-file.ts';
 import type { EntriesOf } from '../../base/stored-format.ts';
+import { recordOf, tryParseJson } from '../../base/value-checks.ts';
 import type { CrashOrigin, CrashOrigins } from '../../checker/health/crashes.ts';
 import type { ServerError, ServerErrors } from '../../checker/health/failed-requests.ts';
 import type { NodeLog } from '../../checker/health/log-patterns.ts';
+import type { LogMatch } from '../../history/event-values.ts';
 import { maxJsonBytes, runFiles } from './run-folder.ts';
 
 const logFiles: readonly string[] = ['stdout.log', 'stderr.log'];
@@ -19,6 +22,24 @@ export function readNodeLogs(folder: string): NodeLog[] {
       return path === null ? [] : [{ node, source, lines: readLines(path) }];
     }),
   );
+}
+
+/** Reads a line of an `.origins.jsonl` file. `timeNs` counts from the start of the run. */
+export function parseOrigin(json: unknown): { readonly timeNs: number | undefined; readonly source: string } {
+  const { time, source } = recordOf(typeof json === 'string' ? tryParseJson(json) : null);
+  return {
+    timeNs: typeof time === 'number' && Number.isFinite(time) ? time : undefined,
+    source: typeof source === 'string' ? source : '',
+  };
+}
+
+/** Adds the time at which a match's line was printed, if the run has recorded it. */
+export function withTime(folder: string, match: LogMatch): LogMatch {
+  const { node, source, line } = match;
+  const path = resolveFile(folder, `${runFiles.nodes}/${node}/${basename(source, '.log')}.origins.jsonl`);
+  const [origin] = path === null ? [] : readLines(path).drop(line - 1);
+  const { timeNs } = parseOrigin(origin);
+  return timeNs === undefined ? match : { ...match, timeNs };
 }
 
 export const crashOriginsSchema = v.array(

@@ -64,7 +64,7 @@ import {
   writeTestRecord,
 } from './run-folder.ts';
 import { shortageFinder } from './shortage.ts';
-import { readCrashOrigins, readNodeLogs, readServerErrors } from './stored-logs.ts';
+import { readCrashOrigins, readNodeLogs, readServerErrors, withTime } from './stored-logs.ts';
 import { compressTraces } from './trace-files.ts';
 
 export interface StoredRunRequest extends Definitions {
@@ -402,7 +402,8 @@ async function searchNodeFiles(
   folder: string,
 ) {
   beginEvent(record, 'node-logs');
-  endEvent(record, 'node-logs', searchNodeLogs(readNodeLogs(folder), system, damagedNodes, { supervisedNodes }));
+  const found = searchNodeLogs(readNodeLogs(folder), system, damagedNodes, { supervisedNodes });
+  endEvent(record, 'node-logs', { ...found, failing: found.failing.map((match) => withTime(folder, match)) });
   await traceCheck?.finish(folder);
 }
 

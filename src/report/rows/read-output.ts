@@ -5,9 +5,8 @@
 import { asChaosError } from '../../base/errors.ts';
 import { formatCount } from '../../base/format.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
-import { recordOf, tryParseJson } from '../../base/value-checks.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
-import { readLines } from '../../controller/store/stored-logs.ts';
+import { parseOrigin, readLines } from '../../controller/store/stored-logs.ts';
 import type { LogLine, NodeOutput } from '../input.ts';
 
 /** These limits on the lines and characters of one stream are divided equally among the nodes. */
@@ -37,7 +36,8 @@ export function readOutput(folder: string, nodes: readonly string[]): NodeOutput
           }
           chars += text.length;
           line++;
-          lines.push({ node, stream, line, ...parseOrigin(origins.next().value), text });
+          const { timeNs, source } = parseOrigin(origins.next().value);
+          lines.push({ node, stream, line, time: timeNs === undefined ? null : timeNs / 1e9, source, text });
         }
       } catch (error) {
         const { message } = asChaosError(error, `Cannot read ${path}.log`);
@@ -48,14 +48,6 @@ export function readOutput(folder: string, nodes: readonly string[]): NodeOutput
 
   lines.sort((a, b) => (a.time ?? Number.MAX_VALUE) - (b.time ?? Number.MAX_VALUE));
   return { lines, problems };
-}
-
-function parseOrigin(json: unknown): Pick<LogLine, 'time' | 'source'> {
-  const { time, source } = recordOf(typeof json === 'string' ? tryParseJson(json) : null);
-  return {
-    time: typeof time === 'number' && Number.isFinite(time) ? time / 1e9 : null,
-    source: typeof source === 'string' ? source : '',
-  };
 }
 
 function* linesOf(folder: string, path: string): Generator<string, void> {

@@ -53,6 +53,11 @@ describe('default faults that the machine lacks', () => {
     expect(plan('pause').unavailableFaults).toBeUndefined();
   });
 
+  it('leave crash-points to crash all nodes at once, and say so', () => {
+    const request = requestOf({ backend: 'docker', scenario: 'crash-points', nemeses: ['kill'] });
+    expect(resolveSpec(request, 1, lacking('launcher')).unavailableFaults).toMatchObject([{ feature: 'launcher' }]);
+  });
+
   it('leave a run unknown if only actions remain', () => {
     const spec = planWithout('launcher', { survives: ['power'], actions: { compact: async () => undefined } });
     expect(nemesesIn(spec)).toEqual(['action:fault=none']);

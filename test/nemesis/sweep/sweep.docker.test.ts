@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { run, withDirectory } from '../../cli/command-line.ts';
+import { run, withDirectory, writeFiles } from '../../cli/command-line.ts';
 import { needsDocker } from '../../support/needs.ts';
 import { compactor, testLeftovers } from './leftovers.ts';
 
@@ -13,6 +13,7 @@ describe.skipIf(!(await needsDocker()))('the sweep in Docker', { tags: 'slow' },
       'cause=start:strike=kill:before=send #1 to port * of *',
       /kill.* (n\d), just before \1 sends message #1 to port \d+ of n/,
     ],
+    ['cause=start:strike=reset:before=send #2 to port * of *', /reset.* (n\d).*just before \1 sends message #2/],
     ['cause=start:strike=hold:before=log *', /pause a thread of (n\d), just before \1 logs/],
   ])('strikes the built-in node at %s', (selection, sentence) =>
     withDirectory(async (directory) => {
@@ -36,6 +37,23 @@ describe.skipIf(!(await needsDocker()))('the sweep in Docker', { tags: 'slow' },
       expect(valid).toBe(true);
     }),
   );
+
+  it('puts a line in a log down to the strike before it', () =>
+    withDirectory(async (directory) => {
+      const source = (name: string) => readFileSync(join(compactor, '../../services', name), 'utf8');
+      writeFiles(directory, {
+        'package.json': '{ "type": "module" }',
+        'serve.js': source('serve.js'),
+        'server.js': `${source('compactor.js')}\nif (existsSync('/data/log.new')) console.log('FATAL: a leftover');`,
+        'system.mjs': `import compactor from '${compactor}';
+export default { ...compactor, program: './server.js', failurePatterns: [/FATAL/] };`,
+      });
+      const options = '--backend docker --sweep cause=action:strike=kill --time-limit 30 --seed 1 --json';
+      const { stdout } = await run(['run', '--system', './system.mjs', ...options.split(' ')], {}, directory);
+      const { findings, command } = JSON.parse(stdout);
+      expect(findings).toMatchObject([{ kind: 'failing-line', episode: { shownNs: expect.any(Number) } }]);
+      expect(command).toMatch(/strike=kill.*:before=\w+ \/data\/log/);
+    }));
 
   it('goes on where the last night has stopped', () =>
     withDirectory(async (directory) => {

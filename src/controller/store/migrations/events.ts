@@ -9,7 +9,7 @@ import type { Operation } from '../../../history/operation.ts';
 
 type HistoryMigration = (history: Iterable<Operation>) => Iterable<Operation>;
 
-const historyMigrations: readonly HistoryMigration[] = [fromVersion0, fromOneGroup, fromBeforeSweeps];
+const historyMigrations: readonly HistoryMigration[] = [fromVersion0, fromOneGroup, fromBeforeSweeps, fromUntimedLogs];
 
 /** The version of the events that a run records. */
 export const historyFormat = historyMigrations.length;
@@ -71,6 +71,11 @@ function fromOneGroup(history: Iterable<Operation>): Iterable<Operation> {
 
 /** Version 3 adds the steps and results of sweeps to episodes. */
 function fromBeforeSweeps(history: Iterable<Operation>): Iterable<Operation> {
+  return history;
+}
+
+/** Version 4 adds their times to the lines of logs that fail a run. */
+function fromUntimedLogs(history: Iterable<Operation>): Iterable<Operation> {
   return history;
 }
 
