@@ -174,8 +174,8 @@ function mergeKeyResults(all: readonly KeyResult[]): CheckerResult {
   const deciding = informative.length > 0 ? informative : all;
   const valid = mergeValidity(deciding.map(({ result }) => result.valid));
 
-  // Only a few anomalies are listed, and the first to show says most about the cause. A key that was
-  // no longer in use may show the same loss only in its final read.
+  // Only a few anomalies are listed, and the first to show says most about the cause. A key that
+  // was no longer in use may show the same loss only in its final read.
   const findings = new AnomalyCollector();
   for (const { key, result } of all.toSorted((a, b) => firstProofIndex(a) - firstProofIndex(b))) {
     findings.addAll({ ...result, anomalies: result.anomalies.map((anomaly) => withKey(key, anomaly)) });

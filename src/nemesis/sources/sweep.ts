@@ -18,7 +18,7 @@ import { about, groupField, preferring, type SourceContext, timeoutEstimateMs } 
 const lateShare = 0.2;
 /** A run that has surveyed nothing by this episode repeats a survey, since servers change. */
 const resurveyEpisode = 3;
-/** This share of the runs gives one fatal cause another chance, since it may fail only sometimes. */
+/** This share of the runs retries one fatal cause, since it may fail only sometimes. */
 const retryShare = 1 / 3;
 
 export function* sweep(context: SourceContext): Iterable<Episode> {
