@@ -37,7 +37,7 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }
       await cli(1, args, { ...passwordVariable, RAFT_CHAOS_OPTION_SEAT: 'FAKEinConfig' });
     }));
 
-  it('stay out of a swarm, which still shrinks', () =>
+  it('stay out of a swarm, which still shrinks', { tags: 'slow' }, () =>
     withLeakyProject('sim', async ({ cli }) => {
       const { stdout } = await cli(1, [
         'run',
@@ -51,7 +51,8 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }
         ...passwordFlag,
       ]);
       expect(readJson(parseSummary(stdout).shrunk, 'results.json').valid).toBe(false);
-    }));
+    }),
+  );
 
   it('stay out of nightly runs and issues, and the failure is retested', { tags: 'slow' }, () =>
     withLeakyProject('sim', async (project) => {

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { commandOf } from '../../../src/controller/spec/command.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
@@ -14,7 +14,7 @@ import { selectionType } from '../../../src/nemesis/sweep/selection.ts';
 import { specOf } from '../../support/spec.ts';
 import { compactor, testLeftovers } from './leftovers.ts';
 
-testLeftovers('sim');
+describe('what a strike leaves behind', { tags: 'slow' }, () => testLeftovers('sim'));
 
 async function sweepCompactor(style: string) {
   const system = await loadSystem(compactor);

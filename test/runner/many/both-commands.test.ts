@@ -22,13 +22,14 @@ const flagsOf = (folder: string) => [
   ...['--system', join(folder, 'system.ts')],
 ];
 
-it('the same seeds give the same groups of failures through --seeds and nightly', () =>
+it('the same seeds give the same groups of failures through --seeds and nightly', { tags: 'slow' }, () =>
   withService({ 'server.cjs': unreliable, 'system.ts': moduleOf() }, async (_, folder) => {
     const { nightly, seeds } = await findingsOfBoth(flagsOf(folder), 12, '5m');
     expect(nightly.groups.length).toBeGreaterThan(1);
     expect(nightly.counts?.valid).toBeGreaterThan(0);
     expect(seeds).toEqual(nightly);
-  }));
+  }),
+);
 
 describe.each([
   { command: 'run', flag: '--runs-dir', parent: 'out/seeds' },
@@ -64,9 +65,9 @@ describe.each([
 
   it('to a killed worker', async () => {
     const killWorker = ({ pid }: RunningCommand) => process.kill(childrenOf(childrenOf(pid)[0]!)[0]!, 'SIGKILL');
-    const { status, stdout } = await disturbed(killWorker, 60);
+    const { status, stdout } = await disturbed(killWorker, 24);
     const { tests, inconclusive } = parseSummary(stdout);
-    expect(tests[0]?.counts).toEqual({ valid: 59, invalid: 0, inconclusive: 1 });
+    expect(tests[0]?.counts).toEqual({ valid: 23, invalid: 0, inconclusive: 1 });
     expect([status, inconclusive]).toMatchObject([2, [{ code: 'killed' }]]);
   });
 
