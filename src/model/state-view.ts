@@ -28,6 +28,8 @@ export interface NodeCard {
   readonly timers: readonly string[];
   /** The node's log entries, or null if it has no log. */
   readonly log: readonly LogBox[] | null;
+  /** The number of entries before `log`, which a snapshot has replaced. The default is 0. */
+  readonly logOffset?: number;
   /** Further details about the node, one line each. */
   readonly details: readonly string[];
 }

@@ -60,29 +60,31 @@ function cardChanges(before: NodeCard, after: NodeCard): string[] {
     }
   }
   if (before.log !== null && after.log !== null) {
-    changes.push(...logChanges(before.log, after.log));
+    changes.push(...logChanges(before, after));
   }
   return changes;
 }
 
-function logChanges(before: readonly LogBox[], after: readonly LogBox[]): string[] {
-  const firstDifference = after.findIndex((box, index) => !isSameEntry(box, before[index]));
-  const commonLength = firstDifference === -1 ? Math.min(before.length, after.length) : firstDifference;
-
-  const changes: string[] = [];
-  if (commonLength < before.length) {
-    changes.push(`log truncated from entry ${commonLength + 1} on`);
-  }
-  for (const [index, { term, label }] of after.entries()) {
-    if (index >= commonLength) {
-      changes.push(`entry ${index + 1} added: ${label}, term ${term}`);
-    }
-  }
-  return changes;
+function logChanges(before: NodeCard, after: NodeCard): string[] {
+  const { logOffset = 0 } = after;
+  const lost = numberedLog(before).find(([index, box]) => index > logOffset && !hasEntry(after, index, box));
+  const added = numberedLog(after).filter(
+    ([index, box]) => index >= (lost?.[0] ?? Infinity) || !hasEntry(before, index, box),
+  );
+  return [
+    ...(lost === undefined ? [] : [`log truncated from entry ${lost[0]} on`]),
+    ...added.map(([index, { term, label }]) => `entry ${index} added: ${label}, term ${term}`),
+  ];
 }
 
-export function isSameEntry(box: LogBox, other: LogBox | undefined): boolean {
-  return other !== undefined && box.term === other.term && box.label === other.label;
+/** Returns a node's entries with their indexes, which count from 1. */
+export function numberedLog({ log, logOffset = 0 }: NodeCard): (readonly [index: number, box: LogBox])[] {
+  return (log ?? []).map((box, position) => [logOffset + position + 1, box]);
+}
+
+export function hasEntry({ log, logOffset = 0 }: NodeCard, index: number, { term, label }: LogBox): boolean {
+  const box = log?.[index - logOffset - 1];
+  return box?.term === term && box.label === label;
 }
 
 function linesOf(state: DisplayState): readonly string[] {

@@ -23,6 +23,7 @@ export function explorerPage(): string {
 <div><p class="brand" id="command">raft-chaos model explore</p><h1 id="name">…</h1></div>
 <nav aria-label="Path">
 <button id="undo" type="button">Undo <kbd>u</kbd></button>
+<button id="forward" type="button">Forward <kbd>f</kbd></button>
 <button id="restart" type="button">Start over <kbd>s</kbd></button>
 <button id="copy" type="button">Copy link <kbd>c</kbd></button>
 <button id="ask" type="button" aria-haspopup="dialog">Help <kbd>?</kbd></button>
@@ -76,6 +77,7 @@ exploring the same model, or use the browser's back and forward buttons.</p>
 <div><dt><kbd>n</kbd></dt><dd>go to the next actions</dd></div>
 <div><dt><kbd>↓</kbd> <kbd>↑</kbd></dt><dd>move between actions</dd></div>
 <div><dt><kbd>u</kbd></dt><dd>undo the last step</dd></div>
+<div><dt><kbd>f</kbd></dt><dd>go forward again, as along a counterexample</dd></div>
 <div><dt><kbd>s</kbd></dt><dd>start over</dd></div>
 <div><dt><kbd>c</kbd></dt><dd>copy the link</dd></div>
 <div><dt><kbd>?</kbd></dt><dd>this help</dd></div>

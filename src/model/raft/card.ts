@@ -25,6 +25,7 @@ export function raftCard({ id, up, local }: ActorView<RaftLocal>): Omit<NodeCard
     ...statusOf(up, local),
     fields,
     log: logBoxes(local),
+    logOffset: logStart.index,
     details: up ? detailsOf(id, local) : ['down: showing its persisted state'],
   };
 }

@@ -61,7 +61,7 @@ describe.skipIf(chromiumPath === false)('the explorer in a browser', () => {
     return opened;
   }
 
-  const steps = async (page: Page): Promise<string[]> => await page.locator('#path a').allTextContents();
+  const steps = async (page: Page): Promise<string[]> => await page.locator('#path li:not(.ahead) a').allTextContents();
   const now = (page: Page): Promise<string | null> => page.locator('#now .step').textContent();
   /** Clicks a node's action button by label, and waits for the new state. */
   async function act(page: Page, node: string, label: string): Promise<void> {
@@ -131,6 +131,31 @@ describe.skipIf(chromiumPath === false)('the explorer in a browser', () => {
     await expect.poll(() => now(page)).toBe('Initial state.');
     expect(await page.locator('#undo').isDisabled()).toBe(true);
     expect(pageErrors).toEqual([]);
+  });
+
+  it('steps forward again along a path, until another action is taken', async () => {
+    const { page } = await open('raft');
+    await electN2(page);
+    const all = await steps(page);
+    await page.click('#restart');
+    await expect.poll(() => now(page)).toBe('Initial state.');
+    await page.keyboard.press('f');
+    await expect.poll(() => steps(page)).toEqual(all.slice(0, 2));
+    expect(await page.locator('#path a').allTextContents()).toEqual(all);
+    await act(page, 'n1', 'election timeout');
+    expect(await page.locator('#forward').isDisabled()).toBe(true);
+  });
+
+  it('keeps the names of the nodes in view when the diagram scrolls', async () => {
+    const { page } = await open('raft');
+    await electN2(page);
+    await page.locator('#diagram').evaluate((box) => {
+      box.style.height = '90px';
+      box.scrollTop = 100;
+    });
+    const [box, name] = [await page.locator('#diagram').boundingBox(), page.locator('.lifeline-names .head').first()];
+    expect(await name.textContent()).toBe('n1');
+    expect((await name.boundingBox())!.y - box!.y).toSatisfy((offset) => offset >= 0 && offset < 40);
   });
 
   it('restores the same path from its link', async () => {

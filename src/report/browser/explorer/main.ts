@@ -23,6 +23,8 @@ let search: SearchResponse | null = null;
  * ignored.
  */
 let lastRequestId = 0;
+/** The longest path shown that begins with the current one. The user can step along it. */
+let longestPath: StateResponse['path'] = [];
 
 async function fetchJson<Body>(path: string): Promise<Body> {
   const response = await fetch(path);
@@ -64,25 +66,30 @@ async function showState(): Promise<void> {
   current = state;
   drawState(state, lifelines);
   drawActions(state, lifelines, ({ fingerprint }) => navigate([...fingerprintsIn(state.path), fingerprint]));
-  drawPath(fingerprintsIn(state.path), state);
+  drawPath(state);
   drawProperties(state, search);
   if (hadFocus) {
     focusAction(0);
   }
 }
 
-function drawPath(fingerprints: Fingerprints, { path }: StateResponse): void {
+function drawPath({ path }: StateResponse): void {
   const last = path.length - 1;
+  const isOnPath = path.every(({ fingerprint }, index) => fingerprint === longestPath[index]?.fingerprint);
+  longestPath = isOnPath ? longestPath : path;
   document.title = `${last < 1 ? '' : `Step ${last} · `}${byId('name').textContent}`;
   for (const id of ['undo', 'restart']) {
     byId(id, HTMLButtonElement).disabled = last < 1;
   }
-  const steps = path.map(({ description }, index) => {
-    const href = linkToPath(fingerprints.slice(0, index + 1));
-    return h('li', {}, h('a', { href, 'aria-current': index === last ? 'step' : null }, description));
+  byId('forward', HTMLButtonElement).disabled = path.length === longestPath.length;
+  const steps = longestPath.map(({ description }, index) => {
+    const href = linkToPath(fingerprintsIn(longestPath.slice(0, index + 1)));
+    const link = h('a', { href, 'aria-current': index === last ? 'step' : null }, description);
+    return h('li', { class: index > last ? 'ahead' : null }, link);
   });
-  byId('path').replaceChildren(...steps);
-  byId('path').scrollTop = byId('path').scrollHeight;
+  const list = byId('path');
+  list.replaceChildren(...steps);
+  list.scrollTop += (steps[last]?.getBoundingClientRect().bottom ?? 0) - list.getBoundingClientRect().bottom;
 }
 
 function navigate(path: Fingerprints): void {
@@ -97,6 +104,12 @@ function navigate(path: Fingerprints): void {
 function undo(): void {
   if (current !== null && current.path.length > 1) {
     navigate(fingerprintsIn(current.path).slice(0, -1));
+  }
+}
+
+function forward(): void {
+  if (current !== null && current.path.length < longestPath.length) {
+    navigate(fingerprintsIn(longestPath.slice(0, current.path.length + 1)));
   }
 }
 
@@ -120,6 +133,7 @@ async function copyLink(): Promise<void> {
 
 const shortcuts = new Map<string, () => unknown>([
   ['u', undo],
+  ['f', forward],
   ['s', restart],
   ['c', copyLink],
   ['n', () => focusAction(0)],
@@ -176,7 +190,7 @@ async function pollSearch(): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  const buttons = { undo: 'u', restart: 's', copy: 'c', ask: '?' };
+  const buttons = { undo: 'u', forward: 'f', restart: 's', copy: 'c', ask: '?' };
   for (const [id, key] of Object.entries(buttons)) {
     byId(id).addEventListener('click', () => shortcuts.get(key)?.());
   }

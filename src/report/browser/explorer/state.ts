@@ -1,7 +1,8 @@
 import { plural } from '../../../base/format.ts';
+import { headerHeight } from '../../../model/diagram-layout.ts';
 import type { StateResponse } from '../../../model/explorer/api.ts';
-import { isSameEntry } from '../../../model/explorer/display-state.ts';
-import type { InFlightMessage, LogBox, NodeCard } from '../../../model/state-view.ts';
+import { hasEntry, numberedLog } from '../../../model/explorer/display-state.ts';
+import type { InFlightMessage, NodeCard } from '../../../model/state-view.ts';
 import { byId } from '../dom.ts';
 import { h, listItems, srOnly } from './element.ts';
 
@@ -83,7 +84,7 @@ function drawCard(node: NodeCard, before: NodeCard | null): HTMLElement {
     { class: `card ${tone}` },
     h('header', {}, h('h3', {}, name), h('span', { class: `status ${changeClass(status, before?.status)}` }, status)),
     h('dl', { class: 'facts' }, facts),
-    log === null ? null : logBoxes(log, before?.log ?? null),
+    log === null ? null : logBoxes(node, before),
     timers.length === 0 ? null : h('p', { class: 'timers' }, timerList),
     details.length === 0 ? null : h('ul', { class: 'more' }, listItems(details)),
   );
@@ -93,13 +94,14 @@ function drawCard(node: NodeCard, before: NodeCard | null): HTMLElement {
 const termColours = 6;
 
 /** Draws a log as in the Raft paper: one box per entry, labelled and coloured by term. */
-function logBoxes(entries: readonly LogBox[], before: readonly LogBox[] | null): HTMLElement {
+function logBoxes(node: NodeCard, before: NodeCard | null): HTMLElement {
+  const entries = numberedLog(node);
   if (entries.length === 0) {
     return h('p', { class: 'empty' }, 'log: empty');
   }
-  const boxes = entries.map((entry, index) => {
+  const boxes = entries.map(([index, entry]) => {
     const { term, label, committed, durable } = entry;
-    const isNew = before !== null && !isSameEntry(entry, before[index]);
+    const isNew = before?.log != null && !hasEntry(before, index, entry);
     const flags = { committed, unsynced: !durable, changed: isNew };
     const classes = Object.entries(flags).flatMap(([name, isSet]) => (isSet ? [name] : []));
     const commitNote = committed ? 'committed' : 'not committed';
@@ -107,8 +109,8 @@ function logBoxes(entries: readonly LogBox[], before: readonly LogBox[] | null):
     return h(
       'li',
       { class: ['box', `t${term % termColours}`, ...classes].join(' ') },
-      h('span', { class: 'index', 'aria-hidden': 'true' }, String(index + 1)),
-      h('span', { class: 'term' }, srOnly(`entry ${index + 1}: term `), String(term)),
+      h('span', { class: 'index', 'aria-hidden': 'true' }, String(index)),
+      h('span', { class: 'term' }, srOnly(`entry ${index}: term `), String(term)),
       h('span', { class: 'label' }, srOnly(', '), label),
       srOnly(`, ${commitNote}${syncNote}`),
     );
@@ -151,6 +153,17 @@ function drawDiagram(diagram: string | null): void {
     return;
   }
   const drawing = new DOMParser().parseFromString(diagram, 'image/svg+xml').documentElement;
-  container.replaceChildren(document.importNode(drawing, true));
+  container.replaceChildren(namesAbove(drawing), document.importNode(drawing, true));
   container.scrollTop = container.scrollHeight;
+}
+
+/** Copies the top of a diagram, with the names of its lifelines, so that it can stay in view. */
+function namesAbove(drawing: Element): HTMLElement {
+  const copy = document.importNode(drawing, false);
+  copy.setAttribute('height', String(headerHeight));
+  copy.setAttribute('viewBox', `0 0 ${drawing.getAttribute('width')} ${headerHeight}`);
+  copy.append(...[...drawing.querySelectorAll('.page, .head')].map((part) => document.importNode(part, true)));
+  const names = h('div', { class: 'lifeline-names', 'aria-hidden': 'true' });
+  names.append(copy);
+  return names;
 }
