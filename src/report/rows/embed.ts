@@ -1,13 +1,14 @@
-// Fits a long list, of operations or log lines, into a page of bounded size. The rows are ranked by
-// their distance from something of interest, and the best that fit are kept. That leaves a window
-// around each anomaly and fault. A note marks every gap, so that it is not mistaken for silence.
+// Fits a long list, of operations or log lines, into a page. If not all rows fit, they are ranked
+// by their distance from something of interest, and the best are kept. That leaves a window around
+// each anomaly and fault. A note marks every gap, so that it is not mistaken for silence.
 
-import { gzipSync } from 'node:zlib';
 import { binarySearch } from '../../base/binary-search.ts';
 import { plural, truncateText } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { pack } from '../pack.ts';
 import { faultId, listedFaults } from '../timeline/timeline.ts';
+import { type PackedPanel, type SourceRow, toColumns } from './columns.ts';
 import type { PanelData, Row } from './row.ts';
 
 /**
@@ -19,7 +20,7 @@ export interface RowSource {
   readonly noun: string;
   /** In seconds. Null for a row without a time. */
   readonly times: readonly (number | null)[];
-  readonly rowAt: (position: number) => Row;
+  readonly rowAt: (position: number) => SourceRow;
   /**
    * The positions of the rows that prove an anomaly. They are always embedded, and get the widest
    * windows.
@@ -30,16 +31,13 @@ export interface RowSource {
    * faults and both ends of the run.
    */
   readonly notable: readonly number[];
+  /** The positions of the rows that are embedded even beyond `maxRows`, but get no window. */
+  readonly required?: readonly number[];
   readonly results: Results;
-  readonly maxBytes: number;
+  readonly maxRows: number;
+  /** A further limit on the size in the page. */
+  readonly maxBytes?: number;
 }
-
-/**
- * These two constants limit the number of rows and their uncompressed size. The compressed size
- * alone would not bound the browser's work, because repetitive rows shrink to almost nothing.
- */
-const minBytesPerRow = 30;
-const maxCompression = 10;
 
 /**
  * Rows with a lower rank are kept first. A row's rank is the smaller of its distance from a cited
@@ -48,29 +46,28 @@ const maxCompression = 10;
  */
 const notableRank = { base: 20, perRow: 4 };
 
-/**
- * Returns a panel's data as gzipped JSON in base64. If not all rows fit, those furthest from an
- * anomaly or a fault are left out.
- */
+/** Returns a `PackedPanel` as gzipped JSON in base64, and the number of rows in it. */
 export function embedRows(source: RowSource): { readonly packed: string; readonly count: number } {
-  const { noun, times, maxBytes } = source;
+  const { noun, times, cited, required = [], maxRows, maxBytes = Number.POSITIVE_INFINITY } = source;
   const notes = faultRows(source.results);
-  const order = byImportance(source, notes);
+  const essential = new Set([...cited, ...required]);
+  let ranked: readonly number[] | undefined;
 
   // The compressed size cannot be predicted, so drop rows in proportion to the excess until it
   // fits.
-  const minCount = new Set(source.cited).size;
-  let count = Math.min(times.length, Math.max(minCount, Math.floor(maxBytes / minBytesPerRow)));
+  let count = Math.min(times.length, Math.max(essential.size, maxRows));
   for (;;) {
-    const rows = withNotes(source, new Set(order.slice(0, count)), notes);
-    const json = JSON.stringify({ noun, rows, faults: faultsDuring(rows, source.results) } satisfies PanelData);
-    const packed = gzipSync(json).toString('base64');
-    const excess = Math.max(packed.length, json.length / maxCompression) / maxBytes;
-    if (excess <= 1 || count === minCount) {
+    if (count < times.length) {
+      ranked ??= [...essential, ...byImportance(source, notes).filter((position) => !essential.has(position))];
+    }
+    const kept = ranked && new Set(ranked.slice(0, count));
+    const rows = withNotes(source, (position) => kept?.has(position) ?? true, notes);
+    const packed = pack<PackedPanel>({ noun, columns: toColumns(rows), faults: faultsDuring(rows, source.results) });
+    if (packed.length <= maxBytes || count === essential.size) {
       return { packed, count };
     }
     // Aim a little low, to need fewer attempts.
-    count = Math.max(minCount, Math.floor((count * 0.95) / excess));
+    count = Math.max(essential.size, Math.floor((count * 0.95 * maxBytes) / packed.length));
   }
 }
 
@@ -95,7 +92,7 @@ export function distanceFrom(targets: readonly number[]): (value: number) => num
   };
 }
 
-function faultsDuring(rows: readonly Row[], { faults }: Results): PanelData['faults'] {
+function faultsDuring(rows: readonly SourceRow[], { faults }: Results): PanelData['faults'] {
   const timed = rows.filter(({ time, note }) => time !== null && note !== 'gap');
   const byTime = new IntervalIndex(timed, ({ time, end }) => [time!, end ?? time!]);
   return faults
@@ -135,8 +132,12 @@ function byImportance({ times, cited, notable }: RowSource, notes: readonly Faul
 /**
  * Returns the kept rows, with the faults in between, and one row for each stretch that is left out.
  */
-function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>, notes: readonly FaultRow[]): Row[] {
-  const rows: Row[] = [];
+function withNotes(
+  { noun, times, rowAt }: RowSource,
+  isKept: (position: number) => boolean,
+  notes: readonly FaultRow[],
+): SourceRow[] {
+  const rows: SourceRow[] = [];
   let nextNote = 0;
   for (let position = 0; position < times.length; position++) {
     // Add the notes that precede this row. All of them precede a row without a time.
@@ -145,14 +146,14 @@ function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>,
       rows.push(notes[nextNote]!);
       nextNote++;
     }
-    if (kept.has(position)) {
+    if (isKept(position)) {
       rows.push(rowAt(position));
       continue;
     }
 
     // Skip to the end of the gap.
     const first = position;
-    while (position + 1 < times.length && !kept.has(position + 1)) {
+    while (position + 1 < times.length && !isKept(position + 1)) {
       position++;
     }
     const end = times[position] ?? undefined;

@@ -9,6 +9,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { shortenError } from '../../base/error-text.ts';
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
+import { quantile } from '../../base/numbers.ts';
 import { markKind } from '../../checker/findings.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { indicesOf, nodeOf, type Operation, sessionOf } from '../../history/operation.ts';
@@ -19,6 +20,7 @@ import { type ClientOperation, clientOperations } from '../outcomes.ts';
 import { outcomeWord } from '../page-data.ts';
 import { citedIndices, describeValues } from '../sections/cited-operations.ts';
 import { anomalyId, listedAnomalies } from '../timeline/timeline.ts';
+import type { SourceRow } from './columns.ts';
 import { embedRows, positionAt, type RowSource } from './embed.ts';
 import type { Row } from './row.ts';
 
@@ -27,15 +29,19 @@ const maxTextLength = 2000;
 const maxNameLength = 80;
 const shortRunNs = 120e9;
 
-/**
- * The bytes that each panel may add to the page. These limits ensure that the report of a short run
- * stays below 1.5 MB.
- */
-function budgets({ operations }: AnalyzedHistory): { readonly operations: number; readonly logs: number } {
+/** A page with this many operations opens within two seconds. */
+const maxOperations = 200_000;
+/** The characters that their values share, although each gets at least `minValueLength`. */
+const maxValueChars = 12_000_000;
+const minValueLength = 60;
+/** Beyond `maxOperations`, the operations in this slowest share are kept too. */
+const slowShare = 0.01;
+
+/** These limits ensure that the report of a short run stays below 1.5 MB. */
+function logLimits({ operations }: AnalyzedHistory): Pick<RowSource, 'maxRows' | 'maxBytes'> {
   const endNs = operations.at(-1)?.time;
-  const isShortRun = endNs !== undefined && endNs < shortRunNs;
-  const scale = isShortRun ? 1 : 4;
-  return { operations: 270_000 * scale, logs: 150_000 * scale };
+  const scale = endNs !== undefined && endNs < shortRunNs ? 1 : 4;
+  return { maxRows: 5000 * scale, maxBytes: 150_000 * scale };
 }
 
 /**
@@ -45,21 +51,31 @@ function budgets({ operations }: AnalyzedHistory): { readonly operations: number
 export function operationsPanel(history: AnalyzedHistory, file: string): Html {
   const pairs = clientOperations(history.operations);
   const labels = operationLabels(history.results);
+  const valueLength = Math.min(maxTextLength / 2, Math.max(minValueLength, Math.floor(maxValueChars / pairs.length)));
 
   const source: RowSource = {
     noun: 'operation',
     times: pairs.map(({ invocation }) => seconds(invocation.time)),
-    rowAt: (position) => operationRow(pairs[position]!, labels, history.isUnitless),
+    rowAt: (position) => operationRow(pairs[position]!, labels, valueLength, history.isUnitless),
     cited: operationPositions(pairs, new Set(citedIndices(history.results))),
     notable: operationPositions(pairs, new Set(labels.keys())),
+    required: pairs.length > maxOperations ? troubledPositions(pairs) : [],
     results: history.results,
-    maxBytes: budgets(history).operations,
+    maxRows: maxOperations,
   };
 
   const columns = ['number', 'time', 'duration', 'client', 'node', 'f', 'key', 'text', 'outcome', 'anomaly', 'faults'];
   const filters = ['node', 'client', 'key', 'f', 'outcome', 'anomaly'];
   const headings = { text: 'argument → result', number: 'request, response', f: 'type' };
   return panel({ id: 'operations', title: 'Operations', columns, headings, filters, file, notes: [] }, source);
+}
+
+/** The positions of the operations that did not succeed, or were among the slowest. */
+function troubledPositions(pairs: readonly ClientOperation[]): number[] {
+  const slowNs = quantile(Float64Array.from(pairs, ({ latencyNs }) => latencyNs ?? 0).sort(), 1 - slowShare) ?? 0;
+  return pairs.flatMap(({ outcome, latencyNs }, position) =>
+    outcome !== 'ok' || (latencyNs ?? 0) > slowNs ? position : [],
+  );
 }
 
 /** The positions of the operations whose invocation or completion is among `indices`. */
@@ -93,34 +109,38 @@ function operationLabels({ findings, anomalies }: Results): ReadonlyMap<number, 
  * `isUnitless` means that the times in the history's file have no known unit. Each unit is then
  * stored as one second, and durations are shown as bare numbers.
  */
-function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonly string[]>, isUnitless = false): Row {
+function operationRow(
+  pair: ClientOperation,
+  labels: ReadonlyMap<number, readonly string[]>,
+  valueLength: number,
+  isUnitless = false,
+): SourceRow {
   const { invocation, completion, outcome, latencyNs } = pair;
   const indices = indicesOf(pair);
   const shortName = (value: string | number = ''): string => truncateText(String(value), maxNameLength);
   const error = completion?.error;
+  const anomaly = [...new Set(indices.flatMap((index) => labels.get(index) ?? []))];
   const formatLatency = isUnitless ? (ns: number) => String(Math.round(ns / 1e9)) : formatDuration;
   return {
-    // The names by which other parts of the page can select this row.
-    items: indices.map((index) => `op${index}`),
+    indices,
     time: seconds(invocation.time),
     end: seconds(completion?.time) ?? undefined,
     cells: {
-      number: indices.map((index) => `#${index}`).join(', '),
       ...(invocation.fileTime !== undefined && { time: shortName(invocation.fileTime) }),
       duration: latencyNs === null ? '' : formatLatency(latencyNs),
       client: shortName(sessionOf(invocation)),
       node: shortName(nodeOf(pair)),
       f: shortName(invocation.f),
       key: [...new Set(keysOf(invocation).map(shortName))],
-      text: describeValues(pair, maxTextLength / 2),
+      text: describeValues(pair, anomaly.length > 0 ? maxTextLength / 2 : valueLength),
       outcome: outcomeWord(outcome),
       error: error === undefined ? '' : shortenError(`${error.code}: ${error.message}`, maxTextLength),
-      anomaly: [...new Set(indices.flatMap((index) => labels.get(index) ?? []))],
+      anomaly,
     },
   };
 }
 
-function keysOf({ f, key, value }: Operation): string[] {
+export function keysOf({ f, key, value }: Operation): string[] {
   if (f !== 'txn' || !Array.isArray(value)) {
     return key === undefined ? [] : [String(key)];
   }
@@ -146,7 +166,7 @@ export function logsPanel(input: ReportInput): Html {
     cited: [...labels.keys(), ...positionsOf(citedIndices(input.results))],
     notable: positionsOf(findings.flatMap(({ operations }) => operations)),
     results: input.results,
-    maxBytes: budgets(input).logs,
+    ...logLimits(input),
   };
 
   const untimed = times.filter((time) => time === null).length;
@@ -225,9 +245,11 @@ function list({ id, title, columns, headings, filters, file }: PanelLayout, sour
 ${omitted}<script type="application/json" id="${id}-data">${scriptJson(packed)}</script>`;
 }
 
-function omissionNote({ times, noun }: RowSource, embeddedCount: number, file: string): Html {
+function omissionNote({ times, noun, required }: RowSource, embeddedCount: number, file: string): Html {
   const share = `${formatCount(embeddedCount)} of ${plural(times.length, noun)}`;
-  const selection = 'those nearest to anomalies, faults, and the start and end of the run';
+  const nearest = 'those nearest to anomalies, faults, and the start and end of the run';
+  const selection =
+    required === undefined ? nearest : `all that failed, had an unknown outcome or were slow, and ${nearest}`;
   const omitted = formatCount(times.length - embeddedCount);
   return html`<p class="note omitted">This page has ${share}: ${selection}.
 The other ${omitted} are not searched here. The list marks each gap; all are in ${file}.</p>`;

@@ -20,7 +20,7 @@ export interface Row {
    * Set for a row that has only the cell `text`: the start or end of a fault, or a stretch of rows
    * that the page leaves out.
    */
-  readonly note?: 'fault' | 'gap';
+  readonly note?: 'fault' | 'gap' | undefined;
 }
 
 /** The data of one panel. */

@@ -14,6 +14,8 @@ import { collectNode } from '../../../src/cluster/docker/collect.ts';
 import { renderHistoryReport } from '../../../src/report/history-page.ts';
 import type { LogLine, NodeOutput, RunData } from '../../../src/report/input.ts';
 import { renderReport } from '../../../src/report/page.ts';
+import { fromColumns } from '../../../src/report/rows/columns.ts';
+import { operationsPanel } from '../../../src/report/rows/panels.ts';
 import { readOutput } from '../../../src/report/rows/read-output.ts';
 import type { PanelData } from '../../../src/report/rows/row.ts';
 import { ok, recorded } from '../../checker/linearizability/histories.ts';
@@ -47,7 +49,8 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 function dataOf(page: string, id: string): PanelData {
   const [, packed = ''] = new RegExp(`id="${id}-data">"([^"]*)"`).exec(page) ?? [];
-  return JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+  const { columns, ...data } = JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+  return { ...data, rows: fromColumns(columns) };
 }
 
 describe('the output of nodes', () => {
@@ -114,10 +117,11 @@ it('lists a transaction under each of its keys', () => {
 });
 
 describe('a run that does not fit in the page', () => {
-  it('keeps what anomalies cite and the lines around faults, and counts the rest', { tags: 'integration' }, () => {
+  it('keeps the lines that anomalies cite and those around faults, and counts the rest', {
+    tags: 'integration',
+  }, () => {
     const plain = lostRun();
     const text = noise(20);
-    const operations = plain.operations.map((operation) => ({ ...operation, value: text() }));
     const logs = output(5000, 30, text);
     const cited = {
       kind: 'crash',
@@ -129,26 +133,37 @@ describe('a run that does not fit in the page', () => {
     const anomalies = [...plain.results.anomalies, cited];
     const findings = plain.results.findings.map((finding) => ({ ...finding, anomalies: [...anomalies.keys()] }));
     const results = { ...plain.results, anomalies, findings };
-    const page = report({ ...plain, operations, results }, logs);
+    const page = report({ ...plain, results }, logs);
     expect(Buffer.byteLength(page)).toBeLessThan(1_200_000);
-    for (const [id, total] of [['operations', 3000] as const, ['logs', 5000] as const]) {
-      const { rows } = dataOf(page, id);
-      const kept = rows.filter(({ note }) => note === undefined);
-      const gaps = rows.filter(({ note }) => note === 'gap');
-      const counts = gaps.map(({ cells }) => Number(/[\d,]+/.exec(String(cells['text']))?.[0].replace(',', '')));
-      expect(counts.reduce((sum, count) => sum + count, kept.length)).toBe(total);
-      expect(page).toContain(`The other ${(total - kept.length).toLocaleString('en-US')} are not searched here`);
-      for (const { startTime } of results.faults) {
-        expect(kept.some(({ time }) => Math.abs((time ?? 0) - startTime / 1e9) < 0.05)).toBe(true);
-      }
-    }
-    const items = dataOf(page, 'operations').rows.flatMap((row) => row.items);
-    for (const index of results.anomalies.flatMap((anomaly) => anomaly.operations)) {
-      expect(items).toContain(`op${index}`);
+    const { rows } = dataOf(page, 'logs');
+    const kept = rows.filter(({ note }) => note === undefined);
+    const gaps = rows.filter(({ note }) => note === 'gap');
+    const counts = gaps.map(({ cells }) => Number(/[\d,]+/.exec(String(cells['text']))?.[0].replace(',', '')));
+    expect(counts.reduce((sum, count) => sum + count, kept.length)).toBe(5000);
+    expect(page).toContain(`The other ${(5000 - kept.length).toLocaleString('en-US')} are not searched here`);
+    for (const { startTime } of results.faults) {
+      expect(kept.some(({ time }) => Math.abs((time ?? 0) - startTime / 1e9) < 0.05)).toBe(true);
     }
     expect(dataOf(page, 'logs').rows.find(({ cells }) => cells['anomaly']?.length)?.items).toEqual([
       'n2/stdout.log:4507',
     ]);
+  });
+
+  it('keeps 200,000 operations, among them every one that failed or was slow', { tags: 'integration' }, () => {
+    const isOdd = (at: number) => at % 9973 === 5000;
+    const operations = Array.from({ length: 230_000 }, (_, at) => {
+      const type = isOdd(at) && at % 2 === 0 ? 'fail' : 'ok';
+      const latencyNs = isOdd(at) && type === 'ok' ? 9e5 : 1e5;
+      return [
+        { index: 2 * at, time: at * 1e6, process: 0, type: 'invoke', f: 'write', value: at },
+        { index: 2 * at + 1, time: at * 1e6 + latencyNs, process: 0, type, f: 'write', value: at },
+      ] as const;
+    }).flat();
+    const { rows } = dataOf(operationsPanel({ ...emptyRun(), operations }, 'history.jsonl').text, 'operations');
+    const kept = rows.filter(({ note }) => note === undefined);
+    expect(kept).toHaveLength(200_000);
+    expect(kept.filter(({ cells }) => isOdd(Number(cells['text'])))).toHaveLength(23);
+    expect(kept.at(-1)).toMatchObject({ items: ['op459998', 'op459999'], time: 229.999, end: 229.9991 });
   });
 });
 
@@ -202,6 +217,36 @@ describe.skipIf(chromiumPath === false)('operations and logs in a browser', { ta
     const box = await page.locator(`#${id} .list`).boundingBox();
     return row !== null && box !== null && row.y >= box.y && row.y < box.y + box.height;
   }
+
+  it('opens on the operation that the finding names', async () => {
+    const { page } = await open('lost');
+    const number = `#${lostRun().results.findings[0]!.operations[0]}`;
+    expect(await page.locator('.finding .operation').innerText()).toMatch(new RegExp(`${number} .*broadcast m-`));
+    expect(await cursor(page, 'operations').textContent()).toContain(number);
+  });
+
+  it('goes back from a zoom', async () => {
+    const { page } = await open('lost');
+    await page.getByRole('button', { name: 'Zoom in' }).click();
+    await expect.poll(() => count(page, 'operations')).toContain(' of 3,000 operations, from');
+    await page.goBack();
+    await expect.poll(() => count(page, 'operations')).toBe('3,000 operations');
+  });
+
+  it('shows the operation of a link that a filter hides, and never highlights another', async () => {
+    const { page } = await open('lost');
+    await page.selectOption('#operations [name=outcome]', 'failed');
+    await page.click('.finding .operation a');
+    await expect.poll(() => cursor(page, 'operations').textContent()).toContain(await page.innerText('.operation a'));
+    expect(await page.inputValue('#operations [name=outcome]')).toBe('');
+    await page.selectOption('#operations [name=outcome]', 'failed');
+    expect(await cursor(page, 'operations').count()).toBe(0);
+  });
+
+  it('expands the anomaly that a link names', async () => {
+    const { page } = await open('lost', '#at=9&item=A2');
+    expect(await page.locator('#A2 > :last-child').isVisible()).toBe(true);
+  });
 
   describe.each([
     { width: 1280, colorScheme: 'light' },
@@ -306,7 +351,7 @@ describe.skipIf(chromiumPath === false)('operations and logs in a browser', { ta
 
   it('opens and filters 500,000 operations, and renders only a few of them', { timeout: 600_000 }, async () => {
     const text = report(lostRun(1000, 500), output(300_000, 500, noise(3)));
-    expect(Buffer.byteLength(text)).toBeLessThan(5_000_000);
+    expect(Buffer.byteLength(text)).toBeLessThan(6_000_000);
     writeFileSync(join(folder, 'long.html'), text);
     const { page } = await open('long');
     expect(await page.locator('.rows tbody tr').count()).toBeLessThan(200);

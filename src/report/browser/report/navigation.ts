@@ -15,10 +15,16 @@ export function enableNavigation(): void {
   byId('sections').innerHTML = html`<a href="#verdict">Verdict</a>${links}`.text;
   document.addEventListener('click', followLink);
 
+  let shownItem: string | null = null;
   onSelect(({ item }) => {
     for (const element of document.querySelectorAll('#faults tr[id], .anomaly')) {
       element.classList.toggle('selected', element.id === item);
     }
+    // Moving the cursor must not open what the user has closed.
+    if (item !== shownItem) {
+      expand(/^A\d+$/.test(item ?? '') ? document.getElementById(item!) : null);
+    }
+    shownItem = item;
   });
 
   // Sections are scrolled to just below the timeline, whose height depends on the run and the
@@ -60,9 +66,8 @@ function followLink(event: MouseEvent): void {
  */
 export function selectLink(fragment: string): void {
   const { at, range, item } = parseSelection(new URLSearchParams(fragment.slice(1)));
-  history.pushState(null, '');
   // A link without a range keeps the current zoom.
-  select(range === null ? { at, item } : { at, item, range });
+  select(range === null ? { at, item } : { at, item, range }, true);
 }
 
 /** Expands the collapsed sections around an element, scrolls to it, and gives it the focus. */
@@ -71,12 +76,16 @@ function reveal(id: string): void {
   if (target === null) {
     return;
   }
-  for (let outer: HTMLElement | null = target; outer !== null; outer = outer.parentElement) {
+  expand(target);
+  target.tabIndex = -1;
+  target.focus({ preventScroll: true });
+  target.scrollIntoView();
+}
+
+function expand(element: HTMLElement | null): void {
+  for (let outer = element; outer !== null; outer = outer.parentElement) {
     if (outer instanceof HTMLDetailsElement) {
       outer.open = true;
     }
   }
-  target.tabIndex = -1;
-  target.focus({ preventScroll: true });
-  target.scrollIntoView();
 }

@@ -2,6 +2,7 @@
 // as in `operations.node=n2`: a control writes its value there, and the panel is drawn from there.
 
 import { formatCount, plural } from '../../../base/format.ts';
+import { fromColumns, type PackedPanel } from '../../rows/columns.ts';
 import type { PanelData, Row } from '../../rows/row.ts';
 import { unpack } from '../dom.ts';
 import { formatRowTime } from '../time-format.ts';
@@ -13,7 +14,9 @@ export function enableRows(): void {
   for (const script of document.querySelectorAll('.rows > script')) {
     const section = script.parentElement;
     if (section !== null) {
-      void unpack<PanelData>(JSON.parse(script.textContent)).then((data) => enablePanel(section, data));
+      void unpack<PackedPanel>(JSON.parse(script.textContent)).then(({ columns, ...data }) =>
+        enablePanel(section, { ...data, rows: fromColumns(columns) }),
+      );
     }
   }
 }
@@ -34,6 +37,10 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
   const list = new RowList(section, data.faults, ({ time, items }) => select({ at: time, item: items[0] ?? null }));
   const parameter = ({ name }: { readonly name: string }): string => `${section.id}.${name}`;
 
+  const clearFilters = () =>
+    setUrlParameters(Object.fromEntries(controls.map((control) => [parameter(control), null])));
+  let shownItem = currentSelection().item;
+
   const update = (): void => {
     const selection = currentSelection();
     const { range } = selection;
@@ -46,6 +53,16 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
       }
     }
     const rows = data.rows.filter((row) => isInRange(row, range) && tests.every((test) => test(row)));
+    const isSelected = ({ items }: Row): boolean => items.includes(selection.item ?? '');
+    const isHidden = tests.length > 0 && !rows.some(isSelected) && entries.some(isSelected);
+    const isNewItem = selection.item !== shownItem;
+    shownItem = selection.item;
+    // A link must show its row. If the user has filtered it out since, no other stands in.
+    if (isHidden && isNewItem) {
+      clearFilters();
+      update();
+      return;
+    }
 
     const count = rows.filter(({ note }) => note === undefined).length;
     const isRestricted = range !== null || tests.length > 0;
@@ -54,7 +71,7 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
     const scope = data.rows.some(({ note }) => note === 'gap') ? ' in this page' : '';
     output.textContent = `${share}${plural(entries.length, data.noun)}${scope}${period}`;
     showAll.hidden = !isRestricted;
-    list.show(rows, cursorPosition(rows, selection));
+    list.show(rows, isHidden ? null : cursorPosition(rows, selection));
   };
 
   form.addEventListener('submit', (event) => event.preventDefault());
@@ -63,7 +80,7 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
     update();
   });
   showAll.addEventListener('click', () => {
-    setUrlParameters(Object.fromEntries(controls.map((control) => [parameter(control), null])));
+    clearFilters();
     select({ range: null });
   });
   onSelect(update);
@@ -104,7 +121,8 @@ function isColumnUsed(column: string, faults: PanelData['faults'], entries: read
 }
 
 function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
-  const values = new Set(entries.flatMap(({ cells }) => cells[choice.name] ?? []));
+  const distinct = new Set(entries.map(({ cells }) => cells[choice.name] ?? ''));
+  const values = new Set([...distinct].flat());
   values.delete('');
   const sorted = [...values].sort(new Intl.Collator('en', { numeric: true }).compare);
   for (const value of sorted) {
@@ -147,9 +165,12 @@ function cursorPosition(rows: readonly Row[], { at, item }: Selection): number |
   const around = at === null ? null : ([at - toleranceS, at + toleranceS] as const);
   const isItem = ({ items, cells }: Row): boolean =>
     item !== null && (items.includes(item) || cells['anomaly']?.includes(item) === true);
-  const selected = rows.findIndex((row) => isItem(row) && isInRange(row, around));
-  if (selected >= 0) {
-    return selected;
+  // Of the operations that an anomaly cites, the one that ends at the cursor has gone wrong.
+  const candidates = rows.filter((row) => isItem(row) && isInRange(row, around));
+  const distance = ({ time, end }: Row): number => Math.abs((end ?? time ?? 0) - (at ?? 0));
+  const [selected] = at === null ? candidates : candidates.sort((a, b) => distance(a) - distance(b));
+  if (selected !== undefined) {
+    return rows.indexOf(selected);
   }
   if (at === null) {
     return null;

@@ -46,8 +46,12 @@ export function parseSelection(parameters: URLSearchParams): Selection {
 
 /**
  * Changes the given parts of the selection. If the cursor leaves the range, the range follows it.
+ * The browser's back button undoes a step, and by default every zoom is one.
  */
-export function select(change: Partial<Selection>): void {
+export function select(change: Partial<Selection>, isStep = change.range !== undefined): void {
+  if (isStep) {
+    history.pushState(null, '');
+  }
   const { at, range: requested, item } = { ...currentSelection(), ...change };
   const range = change.range === undefined ? rangeAround(at, requested) : requested;
   setUrlParameters({ at, from: range?.[0] ?? null, to: range?.[1] ?? null, item });
