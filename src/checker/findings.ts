@@ -54,8 +54,9 @@ export function groupFindings(
 ): Finding[] {
   const worstOf = (kinds: readonly string[]): Severity =>
     severities.find((severity) => kinds.some((kind) => severityOf(kind, categoryOf(kind, logged)) === severity))!;
-  const findings = groupKinds(all.kinds, (kind) => timesAt(all.marks(kind), overview), worstOf)
-    .map((kinds) => toFinding(kinds, worstOf(kinds), { listed, all, faults, overview }))
+  const evidence = { listed, all, faults, overview };
+  const findings = groupKinds(evidence, worstOf)
+    .map((kinds) => toFinding(kinds, worstOf(kinds), evidence))
     .sort((a, b) => Number(a.severity === 'liveness') - Number(b.severity === 'liveness'));
   collectors.set(findings, all);
   return findings;
@@ -93,21 +94,21 @@ function toFinding(kinds: readonly string[], severity: Severity, evidence: Evide
   const totalNote = countedKinds.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
 
   const marks = countedKinds.flatMap((counted) => all.marks(counted));
-  const activeFaults = faultsAt(faults, timesAt(marks, overview));
+  const events = [...overview.nemesis.values()];
+  // A line of a log cites no operation.
+  const loggedNs = eventsOf(events, 'node-logs')
+    .flatMap(({ value }) => value.failing)
+    .flatMap(({ kind: logged, timeNs }) => (timeNs !== undefined && kinds.includes(logged) ? timeNs : []));
+  const activeFaults = faultsAt(faults, marks.length > 0 ? timesAt(marks, overview) : loggedNs);
   const proofs = collectProofs(countedKinds, evidence);
   const nearby = activeFaults.length === 0 ? faultsNear(faults, timesAt(proofs[0] ?? [], overview)) : undefined;
   // Whether the anomaly appeared only after the power cut at the end of the run.
   const followsCut = listed.find((anomaly) => anomaly.kind === kind)?.after === 'final-power-cut';
 
-  const events = [...overview.nemesis.values()];
   // A check during the run may have found an earlier anomaly than those that are listed.
   const liveTimesNs = eventsOf(events, 'anomaly').flatMap(({ value }) =>
     kinds.includes(value.kind) ? value.timeNs : [],
   );
-  // A line of a log cites no operation.
-  const loggedNs = eventsOf(events, 'node-logs')
-    .flatMap(({ value }) => value.failing)
-    .flatMap(({ kind: logged, timeNs }) => (timeNs !== undefined && kinds.includes(logged) ? timeNs : []));
   const provenNs = provenTimes(collectProofs(kinds, evidence), overview);
   const timesNs = [...provenNs, ...liveTimesNs, ...loggedNs].sort((a, b) => a - b);
   const episode = episodeAt(events, timesNs);
@@ -172,24 +173,41 @@ function indicesOfKinds(anomalies: readonly Anomaly[], kinds: readonly string[])
 }
 
 /** Returns the kinds of each finding, with the kind that names it first. */
-function groupKinds(
-  kinds: readonly string[],
-  timesOf: (kind: string) => readonly number[],
-  worstOf: (kinds: readonly string[]) => Severity,
-): string[][] {
-  const groups = groupByFamily(kinds);
-  mergeConsequences(groups, timesOf);
+function groupKinds(evidence: Evidence, worstOf: (kinds: readonly string[]) => Severity): string[][] {
+  const { all, overview } = evidence;
+  const groups = groupByFamily(all.kinds);
+  mergeConsequences(groups, (kind) => timesAt(all.marks(kind), overview));
 
-  // If one of Raft's invariants was violated (`protocol`) and clients saw wrong results, assume
-  // that the violation caused them, and add it to the first finding about such results.
-  const [seenByClients] =
+  // The violations of Raft's invariants (`protocol`) that concern the first wrong result that
+  // clients saw join its finding. The others follow it as a finding of their own.
+  const [, seenByClients] =
     [...groups].find(
       ([family, group]) => !['protocol', 'crash', 'liveness'].includes(family) && worstOf(group) !== 'liveness',
     ) ?? [];
-  if (seenByClients !== undefined) {
-    mergeGroup(groups, { from: 'protocol', into: seenByClients });
+  const rules = groups.get('protocol');
+  if (seenByClients !== undefined && rules !== undefined) {
+    const [proof = []] = collectProofs(seenByClients.slice(0, 1), evidence);
+    const others = rules.filter((rule) => !concerns(rule, proof, evidence));
+    seenByClients.push(...rules.filter((rule) => !others.includes(rule)));
+    groups.delete('protocol');
+    if (others.length > 0) {
+      groups.set('protocol', others);
+    }
   }
   return [...groups.values()];
+}
+
+/** Whether a rule was violated during the operations that prove an anomaly, or just before them. */
+function concerns(rule: string, proof: readonly number[], { all, overview }: Evidence): boolean {
+  const proofNs = timesAt(proof, overview).sort((a, b) => a - b);
+  const [firstNs = Number.NEGATIVE_INFINITY, lastNs = Number.POSITIVE_INFINITY] = [proofNs[0], proofNs.at(-1)];
+  const violations = eventsOf(
+    all.marks(rule).flatMap((index) => overview.nemesis.get(index) ?? []),
+    'broken-rule',
+  );
+  return violations.some(
+    ({ time = 0, value: { timeNs = time } }) => firstNs - concurrencyNs <= timeNs && timeNs <= lastNs,
+  );
 }
 
 /** The kinds that occurred, by the name of their family. */

@@ -59,7 +59,7 @@ const commonOptions: Readonly<Record<string, Lines>> = {
     '--report': 'write an HTML report to this file',
   },
   shrink: {
-    '--budget': 'how long to shrink (default: 120 s)',
+    '--budget': 'how long to shrink (default: 2 min, 10 in Docker)',
     '--system': "the run's system, unless it is raft",
     '--workload': "the run's workload, if it is user-defined",
     ...checkerLines,
@@ -132,7 +132,7 @@ const examples: Readonly<Record<string, Lines>> = {
     'runs/latest --times 10': 'see how often a failure in Docker recurs',
   },
   shrink: {
-    'runs/latest --budget 5m': 'shrink a simulated run',
+    'runs/latest --budget 5m': 'find fewer faults that cause the failure',
     'history.jsonl --model register': 'keep only the operations that prove an anomaly',
   },
   nightly: {
@@ -146,6 +146,11 @@ const examples: Readonly<Record<string, Lines>> = {
   list: { nemeses: 'show one line for each nemesis', 'nemeses partition': 'show the options of one nemesis' },
   export: { 'runs/latest --format edn': 'convert the history of the latest run' },
   report: { 'runs/latest': 'write the report of the latest run again' },
+  inspect: {
+    'runs/latest': 'show what happened around the first finding',
+    'runs/latest --node n2 --at 10..25 --all': 'show all that one node logged in a period',
+    "runs/latest --grep 'snapshot|panic'": 'search the whole run',
+  },
   serve: { '--runs-dir runs': 'browse the runs in this folder' },
 };
 

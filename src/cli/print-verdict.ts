@@ -7,11 +7,11 @@ import { describeLatency, describeOutcomes, describeThroughput } from '../checke
 import { titleWithClass } from '../checker/findings.ts';
 import { tellEpisode } from '../checker/health/episodes.ts';
 import { describeEffect } from '../checker/health/faults.ts';
-import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
+import { describeOutage } from '../checker/health/outages.ts';
 import { nameIncidents } from '../checker/incidents.ts';
 import { tellPowerCuts } from '../checker/lead-up.ts';
-import { isProtocolRule } from '../checker/protocol.ts';
 import type { Anomaly, FaultRecord, Finding, Results } from '../checker/verdict.ts';
+import { accountOf, describeFaults } from '../report/account.ts';
 import { type CheckLine, groupChecks, listChecks } from '../report/check-lines.ts';
 import { markSimulated } from '../report/format.ts';
 import type { CheckedRun } from '../runner/run-result.ts';
@@ -121,7 +121,7 @@ function findingRows(results: Diagnosed, take: Take): Row[] {
   const { cause, findings } = results;
   const shown = take('findings', findings, 1);
   const rows = shown.flatMap((finding, index) => {
-    const circumstances = [...describeFaults(results, finding, take).map(noteRow), ...leadUpRows(results, finding)];
+    const circumstances = [...faultNotes(results, finding, take).map(noteRow), ...leadUpRows(results, finding)];
     return index === 0
       ? [...describeEvidence(results, finding, results).map(noteRow), ...circumstances]
       : [
@@ -199,20 +199,13 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
 }
 
 /** An example of a finding and the Raft rule that was violated, unless they repeat the `cause`. */
-function describeEvidence(
-  { anomalies }: Results,
-  finding: Finding,
-  { cause, causeRule }: Partial<Diagnosed> = {},
-): Note[] {
+function describeEvidence(results: Results, finding: Finding, { cause, causeRule }: Partial<Diagnosed> = {}): Note[] {
+  const { examples, violation } = accountOf(results, finding);
+  const example = examples[0]?.[1];
   const notes: Note[] = [];
-  const [exampleIndex] = finding.anomalies;
-  const example = exampleIndex === undefined ? undefined : anomalies[exampleIndex];
   if (example !== undefined && example.kind !== causeRule) {
     notes.push(['example', describeExample(example)]);
   }
-
-  const related = finding.anomalies.flatMap((index) => anomalies[index] ?? []);
-  const violation = related.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
   if (cause === undefined && violation !== undefined) {
     notes.push(['violation', violation.sentence]);
   }
@@ -220,21 +213,22 @@ function describeEvidence(
 }
 
 /** The faults that coincided with a finding, unless its episode tells them. */
-function describeFaults(results: Results, finding: Finding, take: Take): Note[] {
-  const names = nameIncidents(results, finding.faults);
-  const active = take('faults', names.slice(0, maxListed), 1);
+function faultNotes(results: Results, finding: Finding, take: Take): Note[] {
+  const { faults } = accountOf(results, finding);
+  const names = nameIncidents(results, faults?.indices ?? []);
+  const active = faults?.when === 'during' ? take('faults', names.slice(0, maxListed), 1) : [];
+  // A failure that shows late, as in a final read, may concern the requests of an earlier episode.
+  const { episode, precedesFaults } = finding;
+  if (faults === undefined || !(episode === undefined || precedesFaults || (episode.hasEnded && active.length > 0))) {
+    return [];
+  }
+  if (active.length === 0) {
+    return [['faults', describeFaults(faults, abbreviate(names, maxListed, String).join('; '))]];
+  }
   if (names.length > active.length) {
     active[active.length - 1] += ` (and ${names.length - active.length} more)`;
   }
-  if (active.length > 0 && finding.precedesFaults) {
-    active.push('also seen without a fault');
-  }
-  // A failure that shows late, as in a final read, may concern the requests of an earlier episode.
-  const { episode } = finding;
-  const needsFaults = episode === undefined || finding.precedesFaults || (episode.hasEnded && active.length > 0);
-  return needsFaults && results.faults.length > 0 && finding.operations.length > 0
-    ? [['faults', active.join('\n') || describeNoFault(results, finding)]]
-    : [];
+  return [['faults', [...active, ...(faults.isAlsoWithout ? ['also seen without a fault'] : [])].join('\n')]];
 }
 
 /** Only one finding lists its steps, and one its power cuts. The report has those of all. */

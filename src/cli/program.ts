@@ -58,6 +58,10 @@ const commands: Readonly<Record<string, LazyCommand>> = {
     summary: 'regenerate the report.html, junit.xml and summary.md of a stored run',
     load: () => import('./commands/report.ts'),
   },
+  inspect: {
+    summary: "show a stored run's faults, leaders, operations and logs around a finding",
+    load: () => import('./commands/inspect.ts'),
+  },
   serve: { summary: 'browse stored runs, and watch a run in progress', load: () => import('./commands/serve.ts') },
   model: { summary: 'model-check the Raft protocol or your own model', load: () => import('./commands/model.ts') },
   list: {

@@ -44,7 +44,8 @@ export type Phase =
   | 'closing load'
   | 'final restart'
   | 'collecting logs'
-  | 'checking';
+  | 'checking'
+  | 'copying data';
 
 export interface RunStart extends ClockOffsets {
   readonly metadata: ClusterMetadata;

@@ -1,3 +1,4 @@
+import { pasteable } from '../base/real/pasteable-commands.ts';
 import { type Html, html } from './html.ts';
 
 /**
@@ -5,8 +6,13 @@ import { type Html, html } from './html.ts';
  * is the HTML id of the heading above it.
  */
 export function copyableCommand(id: string, title: string, command: string): Html {
-  return html`<div class="command"><pre tabindex="0" aria-labelledby="${title}"><code id="${id}">${commandTokens(command)}</code></pre>
+  return html`<div class="command"><pre tabindex="0" aria-labelledby="${title}"><code id="${id}">${commandTokens(pasteable(command))}</code></pre>
 <button type="button" data-copies="${id}">Copy</button><span class="copied" role="status"></span></div>`;
+}
+
+/** Renders a command within a sentence. */
+export function inlineCommand(command: string): Html {
+  return html`<code>${pasteable(command)}</code>`;
 }
 
 /**

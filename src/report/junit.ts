@@ -1,3 +1,4 @@
+import { pasteable } from '../base/real/pasteable-commands.ts';
 import { describeOperationCounts } from '../checker/figures.ts';
 import { formatNemesis } from '../nemesis/spec.ts';
 import type { Explanation } from '../system/explanation.ts';
@@ -29,7 +30,7 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
     text: [
       findings.map(({ text }) => text).join('\n\n') || results.summary,
       describeOperationCounts(results.stats),
-      `Run it again: ${test.command}`,
+      `Run it again: ${pasteable(test.command)}`,
     ].join('\n\n'),
   };
 

@@ -1,5 +1,6 @@
 import { shortenError } from '../base/error-text.ts';
 import { formatCount, plural, truncateText } from '../base/format.ts';
+import { pasteable } from '../base/real/pasteable-commands.ts';
 import { describeLatency, describeOperationCounts, describeThroughput } from '../checker/figures.ts';
 import { titleWithClass } from '../checker/findings.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
@@ -7,8 +8,9 @@ import { describeEffect } from '../checker/health/faults.ts';
 import { describeImpact, describeOutage } from '../checker/health/outages.ts';
 import { checkMarks, type Results } from '../checker/verdict.ts';
 import type { Explanation } from '../system/explanation.ts';
+import { describeCause } from './account.ts';
 import { listChecks } from './check-lines.ts';
-import { describeCause, findingFacts } from './finding-facts.ts';
+import { findingFacts } from './finding-facts.ts';
 import { faultPeriod, markSimulated } from './format.ts';
 import type { RunData } from './input.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from './markdown.ts';
@@ -19,9 +21,13 @@ const maxFaults = 30;
 
 /**
  * Renders the verdict as Markdown, short enough for a CI step summary. `explanations[i]` tells what
- * led to finding `i`.
+ * led to finding `i`, and `logLines` are those that say most about the first.
  */
-export function renderSummary(run: RunData, explanations: readonly Explanation[] = []): string {
+export function renderSummary(
+  run: RunData,
+  explanations: readonly Explanation[] = [],
+  logLines: readonly string[] = [],
+): string {
   const { test, results } = run;
   const { workload, system, backend } = test.options;
   const parts = [
@@ -29,6 +35,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
     ...(results.valid === 'unknown' ? unknownReasons(results, explanations[0]) : []),
     escapeMarkdown(runFacts(run).join(' · ')),
     ...findings(run, explanations),
+    ...list('### Unusual lines in the logs', logLines.map(escapeMarkdown)),
     ...list('### Checks', checks(run)),
     ...faults(results),
     ...list('### Outages while no fault was active', outages(results)),
@@ -38,7 +45,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
       (results.warnings ?? []).map(({ sentence }) => escapeMarkdown(sentence)),
     ),
     ...list('### Not tested', (results.notTried ?? []).map(escapeMarkdown)),
-    `### Run it again\n\n${codeBlock(test.command)}`,
+    `### Run it again\n\n${codeBlock(pasteable(test.command))}`,
   ];
   return `${parts.join('\n\n')}\n`;
 }

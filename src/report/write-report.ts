@@ -9,9 +9,10 @@ import { machinesOf } from '../controller/spec/run-spec.ts';
 import { runFiles, writeRunFile } from '../controller/store/run-folder.ts';
 import { isTraceFile } from '../controller/store/trace-files.ts';
 import type { NodeTrace } from '../system/node-trace.ts';
+import { describeCause, withBlamedFaults } from './account.ts';
 import { readDiagram } from './explanation/read-explanation.ts';
-import { describeCause } from './finding-facts.ts';
 import type { ReportInput, RunData } from './input.ts';
+import { tellingLines } from './inspection/inspect.ts';
 import { renderJunit } from './junit.ts';
 import { renderReport } from './page.ts';
 import { readOutput } from './rows/read-output.ts';
@@ -35,6 +36,8 @@ export interface Diagnosis {
    * for a finding, that fault comes first in the finding's `faults`.
    */
   readonly findings: RunData['results']['findings'];
+  /** The few lines of the nodes' logs that say most about the first finding. */
+  readonly logLines?: readonly string[];
 }
 
 /**
@@ -51,11 +54,9 @@ export async function writeReport(folder: string, run: RunData, { discardTraces 
   const discarded = discardTraces ? allFiles.filter(({ path }) => isTraceFile(path)) : [];
   const files = allFiles.filter((file) => !discarded.includes(file));
   const input = await readReportInput(folder, run, files);
-  const findings = run.results.findings.map((finding, index) => {
-    const fault = input.explanations[index]?.fault;
-    return fault === undefined ? finding : { ...finding, faults: [...new Set([fault, ...finding.faults])] };
-  });
-  writeCiFiles(folder, { ...run, results: { ...run.results, findings } }, input.explanations);
+  const { findings } = input.results;
+  const logLines = tellingLines(input);
+  writeCiFiles(folder, input, input.explanations, logLines);
   writeRunFile(folder, runFiles.report, renderReport(input));
 
   for (const { path } of discarded) {
@@ -66,13 +67,19 @@ export async function writeReport(folder: string, run: RunData, { discardTraces 
   const prefix = index > 0 ? `(of the ${findings[index]?.kind} finding) ` : '';
   return {
     findings,
+    ...(logLines.length > 0 && { logLines }),
     ...(cause !== undefined && { cause: prefix + cause, causeRule: input.explanations[index]?.cause?.rule }),
   };
 }
 
-function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['explanations']): void {
+function writeCiFiles(
+  folder: string,
+  run: RunData,
+  explanations: ReportInput['explanations'],
+  logLines: readonly string[] = [],
+): void {
   writeRunFile(folder, runFiles.junit, renderJunit(run, explanations));
-  writeRunFile(folder, runFiles.summary, renderSummary(run, explanations));
+  writeRunFile(folder, runFiles.summary, renderSummary(run, explanations, logLines));
 }
 
 /**
@@ -83,7 +90,7 @@ export async function renderRunReport(folder: string, run: RunData, files: Repor
   return renderReport(await readReportInput(folder, run, files));
 }
 
-async function readReportInput(folder: string, run: RunData, files: ReportInput['files']): Promise<ReportInput> {
+export async function readReportInput(folder: string, run: RunData, files: ReportInput['files']): Promise<ReportInput> {
   const { options } = run.test;
   const observer = traceObserverOf(options, run.observer);
   const traces =
@@ -108,5 +115,6 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
   }
 
   const test = { ...run.test, traceOffsetsNs };
-  return { ...run, test, traces, output: readOutput(folder, machinesOf(options)), ...diagram, files };
+  const results = withBlamedFaults(run.results, diagram.explanations);
+  return { ...run, test, results, traces, output: readOutput(folder, machinesOf(options)), ...diagram, files };
 }

@@ -41,6 +41,8 @@ export interface CheckedRun extends Results {
   readonly cause?: string;
   /** The rule of Raft whose violation `cause` quotes, if it does. */
   readonly causeRule?: string | undefined;
+  /** The few lines of the nodes' logs that say most about the first finding. */
+  readonly logLines?: readonly string[];
   /**
    * The memory that the sweep of this run adds, for later runs.
    *

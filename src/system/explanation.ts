@@ -24,6 +24,8 @@ export interface AnomalyFocus {
   readonly cited: ReadonlySet<number>;
   /** What the workload says about its operations, such as whether one is read-only. */
   readonly traits: Pick<TraitTable, 'isRead' | 'isLocal'>;
+  /** The nodes whose process ended while the anomaly developed, and so lost their memory. */
+  readonly stoppedNodes?: readonly string[];
   /** Present if the anomaly is a lack of progress. */
   readonly stall?: Stall | undefined;
 }

@@ -2,12 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { analyzeHistory, analyzeStream } from '../../src/checker/analyze.ts';
 import { independently } from '../../src/checker/compose.ts';
 import { checkListAppend } from '../../src/checker/elle/check.ts';
-import { describeImpact, describeNoFault, describeOutage, describeQuorum } from '../../src/checker/health/outages.ts';
+import { describeImpact, describeOutage, describeQuorum } from '../../src/checker/health/outages.ts';
 import { twoLeaderWarnings } from '../../src/checker/health/two-leaders.ts';
 import { checkSetFull } from '../../src/checker/invariants/set-full.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import { checkProtocol } from '../../src/checker/protocol.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
+import { accountOf, describeFaults } from '../../src/report/account.ts';
 import { faultlessOutages } from '../../src/report/digest.ts';
 
 type Timed = readonly [seconds: number, operation: NewOperation];
@@ -89,9 +90,9 @@ describe('findings', () => {
   }
 
   it.each([
-    [['premature-ack', 'lost', 'split-brain', 'realtime'], ['lost']],
+    [['lost', 'split-brain', 'realtime'], ['lost']],
     [
-      ['stalled', 'premature-ack', 'lost', 'node-crash'],
+      ['stalled', 'lost', 'node-crash'],
       ['lost', 'node-crash', 'stalled'],
     ],
     [['G2-item', 'G-single-realtime'], ['G-single-realtime']],
@@ -142,7 +143,7 @@ describe('findings', () => {
   });
 
   it('are each named once in the summary', () => {
-    expect(findingsOf('commit-majority', 'lost', 'realtime', 'node-crash').summary).toMatchSnapshot();
+    expect(findingsOf('lost', 'realtime', 'node-crash').summary).toMatchSnapshot();
   });
 
   it('mark every lost element of every key at its acknowledgement', () => {
@@ -181,18 +182,18 @@ describe('findings', () => {
   });
 
   it.each([
-    ['stale', [1, 13], 'while the anomaly developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
-    ['lost', [0, 1], 'while the anomaly developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
-    ['hang', [0], 'while the anomaly developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
-    ['no-recovery', [13], 'none was active at the time of the anomaly; the last one before it: at 3.0 s, pause .*'],
-    ['duplicated', [0, 1], 'none was active at the time of the anomaly'],
+    ['stale', [1, 13], 'while the anomaly developed: 0,1'],
+    ['lost', [0, 1], 'while the anomaly developed: 0,1'],
+    ['hang', [0], 'while the anomaly developed: 0,1'],
+    ['no-recovery', [13], 'none was active at the time of the anomaly; the last one before it: 1'],
+    ['duplicated', [0, 1], 'it occurred before the first fault'],
   ])('of kind %s name the faults near them if none was active', (kind, operations, expected) => {
     const faults = [...fault('kill', 1, 2, ['n1']), ...fault('pause', 3, 4, ['n1'])];
     const history = historyOf(...call(0), ...faults, ...call(10), ...call(20));
     const anomalies = [{ kind, sentence: '', operations }];
     const results = analyzeHistory(history, { a: () => ({ valid: false, reason: '', anomalies }) });
-    const texts = results.findings.map((finding) => describeNoFault(results, finding));
-    expect(texts).toEqual([expect.stringMatching(`^${expected}$`)]);
+    const accounts = results.findings.map((finding) => accountOf(results, finding).faults!);
+    expect(accounts.map((account) => describeFaults(account, account.indices.join()))).toEqual([expected]);
     expect(results.findings[0]?.precedesFaults ?? false).toBe(kind === 'duplicated');
   });
 
@@ -214,6 +215,19 @@ it('attributes a violation in a trace to the faults of its own time', () => {
   const found: Timed = [9, { type: 'info', process: 'nemesis', f: 'broken-rule', value }];
   const history = historyOf(...fault('kill', 1, 2, ['n1']), ...fault('pause', 5, 6, ['n2']), found);
   expect(analyzeHistory(history, { protocol: checkProtocol }).findings).toMatchObject([{ faults: [0] }]);
+});
+
+it.each([
+  [4, ['lost', 'premature-ack']],
+  [9.5, ['lost']],
+  [11, ['lost']],
+  [13, ['lost', 'premature-ack']],
+])('joins a violation at %d s to a write that is lost between 10 s and 12 s only if it concerns it', (at, kinds) => {
+  const value = { rule: 'premature-ack', nodes: ['n1'], sentence: 'n1 acknowledges early', timeNs: at * 1e9 };
+  const found: Timed = [20, { type: 'info', process: 'nemesis', f: 'broken-rule', value }];
+  const history = historyOf(...call(10, { f: 'add', value: 1 }), ...call(12, { f: 'read', value: [] }), found);
+  const { findings } = analyzeHistory(history, { set: checkSetFull, protocol: checkProtocol });
+  expect(findings.map(({ kind }) => kind)).toEqual(kinds);
 });
 
 describe('outages', () => {

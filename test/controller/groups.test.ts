@@ -56,7 +56,7 @@ describe('two leaders of one term', () => {
     const { ids, operations, ...results } = await simulate('owners', request);
     expect(ids).toEqual(['two-leaders']);
     expect(JSON.stringify(results)).not.toContain('Raft');
-    expect(earliestViolationRow(operations)).toBeUndefined();
+    expect(earliestViolationRow(operations, { kind: 'two-leaders' })).toBeUndefined();
   });
 });
 

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { resultsSchema } from '../../src/checker/results-schema.ts';
-import type { Results } from '../../src/checker/verdict.ts';
+import type { Finding, Results } from '../../src/checker/verdict.ts';
 import { renderLiveReport } from '../../src/cli/serve/live-report.ts';
 import { checkRun } from '../../src/controller/check/check-run.ts';
 import { signaturesOf } from '../../src/controller/signature.ts';
@@ -66,6 +66,17 @@ it.each([
   ['embedded-run', embeddedRunMigrations.length, v.omit(embeddedRunSchema, ['test'])],
 ])('the shape of %s is that of its version', expectFrozenShape);
 
+it('a simulation that claims to be shrunk from a run in Docker is refused', () => {
+  const simulated = samples.map((sample) => readTestRecord(join(frozen, sample))).find(({ options }) => options.backend === 'sim')!;
+  const size = { faults: 1, operations: 1, clients: 1, keys: 1, nodes: 1, seconds: 1 };
+  const isAccepted = (backend: string) => {
+    const failure = { signature: 'loss', crashedAt: null };
+    const shrunkFrom = { report: null, size, options: { ...simulated.options, backend }, failure };
+    return v.is(testRecordSchema, { ...simulated, shrunkFrom });
+  };
+  expect(['sim', 'docker'].map(isAccepted)).toEqual([true, false]);
+});
+
 describe.each(samples)('%s', (sample) => {
   const folder = join(frozen, sample);
   const stored = JSON.parse(readFileSync(join(folder, 'results.json'), 'utf8')) as Results;
@@ -75,17 +86,20 @@ describe.each(samples)('%s', (sample) => {
     const { operations } = readRunHistory(folder);
     const evidence = { crashOrigins: readCrashOrigins(folder), serverErrors: readServerErrors(folder) };
     const [read, checked] = [readResults(folder)!, checkRun(options, operations, evidence)];
+    // A later release may list a related kind as a finding of its own.
+    const isStored = ({ kind }: Finding) => stored.findings.some((finding) => finding.kind === kind);
     const essenceOf = ({ valid, findings, faults, hardCases }: Results) => ({
       valid,
-      findings: findings.map(({ kind, count, episode }) => [kind, count, episode?.number]),
+      findings: findings.filter(isStored).map(({ kind, count, episode }) => [kind, count, episode?.number]),
+      counts: Object.assign({}, ...findings.map(({ kind, count, related }) => ({ [kind]: count, ...related }))),
       faults: faults.map(({ operations }) => operations),
       hardCases: hardCases?.map(({ name, reached, faults }) => [name, reached, faults]),
     });
     expect(essenceOf(checked)).toEqual(essenceOf(stored));
 
     const derivedOf = (results: Results) => ({
-      ids: signaturesOf(options, results, operations).map(({ id }) => id),
-      severities: results.findings.map(({ severity }) => severity),
+      ids: signaturesOf(options, results, operations).slice(0, read.findings.length).map(({ id }) => id),
+      severities: results.findings.slice(0, read.findings.length).map(({ severity }) => severity),
       discarded: results.faults.map(({ discarded }) => discarded),
     });
     expect(derivedOf(read)).toEqual(derivedOf(checked));

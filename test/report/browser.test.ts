@@ -289,8 +289,9 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
       },
     );
 
-    it('starts at the cause, is moved with the keyboard, and takes the range along', async () => {
-      expect(await page.locator('#overview').getAttribute('aria-valuenow')).toBe('8.8');
+    it('starts at the finding, is moved with the keyboard, and takes the range along', async () => {
+      expect(await page.locator('#overview').getAttribute('aria-valuenow')).toMatch(/^8\.53/);
+      await page.locator('#overview').press('Home');
       await page.getByLabel('Next anomaly').press('Enter');
       await expect.poll(selection).toMatchObject({ item: 'A1' });
       await page.getByLabel('Zoom in').press('Enter');

@@ -70,7 +70,7 @@ describe('summary.md', () => {
     expect(text).toMatch(/^## ❌ INVALID: broadcast on raft\n\n/);
     expect(text).toContain('seed 42');
     expect(text).toMatchSnapshot();
-    expect(text).toContain(`\`\`\`sh\n${run.test.command}\n\`\`\``);
+    expect(text).toContain(`\`\`\`sh\n${run.test.command.replace('raft-chaos', 'node src/cli/main.ts')}\n\`\`\``);
     expect(text.length).toBeLessThan(4000);
   });
 

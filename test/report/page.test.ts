@@ -25,7 +25,7 @@ describe('the report of an invalid run', () => {
     expect(start).toContain(run.results.findings[0]?.title);
     expect(start).not.toContain(run.test.runId);
     const command = /<code id="command">(.*?)<\/code>/.exec(page)?.[1]?.replaceAll(/<[^>]*>/g, '');
-    expect(command).toBe(run.test.command);
+    expect(command).toBe(run.test.command.replace('raft-chaos', 'node src/cli/main.ts'));
   });
 
   it('names the source line of the cause', () => {
@@ -38,9 +38,11 @@ describe('the report of an invalid run', () => {
   });
 
   it('does not blame a fault that was not active', () => {
-    const faults = run.results.faults.filter(({ startTime }) => startTime > 10e9);
-    const start = firstScreen(renderReport(reportInput({ ...run, results: { ...run.results, faults } })));
-    expect(start).toMatch(/None was active.*began [\d.]+ s later/s);
+    const findings = run.results.findings.map((finding) => ({ ...finding, faults: [] }));
+    const input = reportInput({ ...run, results: { ...run.results, findings } });
+    const start = firstScreen(renderReport({ ...input, explanations: [] })).split('<summary>Proof')[0];
+    expect(start).toMatch(/none was active/i);
+    expect(start).not.toContain('F2 ');
   });
 
   it('reports if two nodes were leader at the time, unless one of them was down', { tags: 'integration' }, () => {

@@ -7,19 +7,22 @@ import { fileURLToPath } from 'node:url';
 import { shellQuote, shellSplit } from '../escape.ts';
 import { ownModule } from './own-module.ts';
 
-/** Matches a command after a colon or in backticks, and captures its arguments. */
+/** Matches a command after a colon or in backticks. */
 const commandPattern =
-  /(?<=`|: +)raft-chaos ((?:run|nightly|check|replay|shrink|report|serve|model|list|init|doctor)\b(?:'[^'\n]*'|\\'|[^`'\n])*)/g;
+  /(?<=`|: +)raft-chaos (?:run|nightly|check|replay|shrink|report|inspect|serve|model|list|init|doctor)\b(?:'[^'\n]*'|\\'|[^`'\n])*/g;
 
 /** Rewrites the commands in a message so that they work in the shell that started this process. */
 export function withPasteableCommands(message: string): string {
   if (!message.includes('raft-chaos ')) {
     return message;
   }
-  return message.replace(commandPattern, (_, args: string) => {
-    const command = `${launcher()} ${args}`;
-    return process.platform === 'win32' ? command.replace(/(?:'[^']*'|\\')+/g, requoteForWindows) : command;
-  });
+  return message.replace(commandPattern, (command) => pasteable(command));
+}
+
+/** The same for a text that is one command. Any other text stays as it is. */
+export function pasteable(command: string): string {
+  const adapted = command.replace(/^raft-chaos(?= )/, launcher);
+  return process.platform === 'win32' ? adapted.replace(/(?:'[^']*'|\\')+/g, requoteForWindows) : adapted;
 }
 
 /** Returns the command that starts this installation of raft-chaos from the current folder. */

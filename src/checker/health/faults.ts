@@ -57,14 +57,14 @@ export function faultTitle(fault: FaultDeclaration & Pick<FaultRecord, 'nemesis'
 }
 
 /**
- * Describes whether a fault took effect, or reports that the run ended too early to tell. Some
- * effects are counted only when the fault is healed, and a shrunk run often ends before that.
+ * Describes whether a fault took effect, or that it is too early to tell. Some effects are counted
+ * only when the fault is healed, which a shrunk or unfinished run may not have got to.
  */
 export function describeEffect({ effective, endTime }: FaultRecord): string {
   if (effective) {
     return 'took effect';
   }
-  return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
+  return endTime === undefined ? 'not healed, so its effect is not measured' : 'no effect seen';
 }
 
 /**

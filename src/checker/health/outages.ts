@@ -15,7 +15,6 @@ import type { TimeList } from '../../base/time-list.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import { hasOnly } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { nameIncidents } from '../incidents.ts';
 import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
 import { grace, indexFaults, type Period as Span } from './excuses.ts';
 import type { Request } from './failed-requests.ts';
@@ -108,25 +107,6 @@ export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly num
   }
   const last = begun.sort((a, b) => endOf(faults[a]!) - endOf(faults[b]!)).at(-1);
   return last === undefined ? undefined : { when: 'before', faults: [last] };
-}
-
-/**
- * Names the faults that may have caused a finding, although no fault was active when its anomalies
- * occurred.
- */
-export function describeNoFault(results: Results, { nearby }: Finding): string {
-  if (nearby === undefined) {
-    return 'none was active at the time of the anomaly';
-  }
-  const names = abbreviate(nameIncidents(results, nearby.faults), 3, String).join('; ');
-  switch (nearby.when) {
-    case 'final-power-cut':
-      return `the final power cut of all nodes${names && `; before it: ${names}`}`;
-    case 'between':
-      return `while the anomaly developed: ${names}`;
-    case 'before':
-      return `none was active at the time of the anomaly; the last one before it: ${names}`;
-  }
 }
 
 /**

@@ -44,10 +44,12 @@ export function renderIndex({ runs, nightly }: Directories): string {
   return renderDocument({
     title: 'raft-chaos runs',
     body: html`<section><h1>Runs</h1>
+<p><label class="note"><input type="checkbox" id="refresh" checked> Keep this list up to date</label></p>
 ${rows.length === 0 ? html`<p>There are none yet. <code>raft-chaos run</code> makes one.</p>` : table}
 ${paths.length > maxListedRuns && html`<p class="note">And ${formatCount(paths.length - maxListedRuns)} older runs.</p>`}</section>
 ${nightlySection(nightly)}`,
     footer: 'Times are in UTC.',
+    script: 'runs',
   });
 }
 

@@ -1,6 +1,7 @@
 import { shellQuote } from '../../base/escape.ts';
-import { formatElapsed } from '../../base/format.ts';
+import { asSentence, formatElapsed } from '../../base/format.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
+import type { Results } from '../../checker/verdict.ts';
 import {
   readResults,
   readRunHistory,
@@ -48,7 +49,15 @@ export function renderLiveReport(folder: string): Promise<string> {
       : `the run has stopped writing its history. If it was killed, \`raft-chaos report ${shellQuote(folder)}\` checks it`;
   const found = describeFound(test);
   const verdict = found === '' ? { valid: 'unknown' as const, reason } : { valid: false, reason: found };
-  const unchecked = () => analyzeHistory(operations, { run: () => ({ ...verdict, anomalies: [] }) });
+  const unchecked = (): Results => {
+    const run = { ...verdict, anomalies: [] };
+    // The general checks would take the end of the history for that of the run.
+    return {
+      ...analyzeHistory(operations, { run: () => run }),
+      checkers: { run },
+      summary: asSentence(verdict.reason),
+    };
+  };
   const stored = live === 'silent' ? readResults(folder) : null;
   const results = stored ?? unchecked();
   return renderRunReport(folder, { test, operations, results, live }, null);

@@ -1,7 +1,8 @@
-import { lstatSync } from 'node:fs';
-import { dirname, posix } from 'node:path';
+import { existsSync, lstatSync, realpathSync } from 'node:fs';
+import { dirname, join, posix, relative, sep } from 'node:path';
 import { asChaosError, UsageError } from '../../base/errors.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
+import { resolveLatest } from '../../base/real/latest-run.ts';
 import {
   jsonErrorResponse,
   type LoopbackResponse,
@@ -51,7 +52,7 @@ async function respond(pathname: string, directories: Directories): Promise<Loop
   if (root !== 'runs' && root !== 'nightly') {
     throw notFound(pathname);
   }
-  const path = decodePath(encodedPath);
+  const path = withoutLatest(directories[root], decodePath(encodedPath));
   const type = path.endsWith('.html') ? htmlType : 'text/plain; charset=utf-8';
   return { status: 200, type, body: await readBody(directories[root], path), policy: sandboxPolicy };
 }
@@ -72,6 +73,16 @@ async function readBody(directory: string, path: string): Promise<LoopbackRespon
     throw notFound(path);
   }
   return renderLiveReport(dirname(testFile));
+}
+
+/** No link is followed when a file is served, so `latest` is replaced with its run. */
+function withoutLatest(directory: string, path: string): string {
+  const latest = resolveLatest(join(directory, 'latest'));
+  if (!path.startsWith('latest/') || !existsSync(latest)) {
+    return path;
+  }
+  const run = relative(realpathSync(directory), realpathSync(latest)).replaceAll(sep, '/');
+  return run + path.slice('latest'.length);
 }
 
 function decodePath(path: string): string {

@@ -222,6 +222,13 @@ export function modulesOf({ system, workload, nemeses }: RunSpec): Readonly<Reco
   };
 }
 
+/** Returns the options that the API's `replay` needs for a run, whose `spec` must be redacted. */
+export function replayOptionsOf(spec: RunSpec): Readonly<Record<string, string | readonly string[]>> {
+  const modules = Object.entries(modulesOf(spec)).filter((entry): entry is [string, string] => entry[1] !== null);
+  const option = optionsToConfirm(spec);
+  return { ...Object.fromEntries(modules), ...(option.length > 0 && { option }) };
+}
+
 /**
  * Returns the command that replays a run, whose `spec` must be redacted. If a system, workload or
  * nemesis was passed to the API as an object (*inline*), it has no path to put in a flag, so this

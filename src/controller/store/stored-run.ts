@@ -163,6 +163,7 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   // gives the same verdict.
   const unsubscribe = interrupt.onRequest(() => recordEvent(recorder.record, 'stopped', undefined));
   const runFailure = await catchError(recordRun(request, cluster, recorder));
+  recorder.setWait(cluster.power === null ? '' : 'the list of the writes that power cuts have lost');
   const lostWrites = runFailure === null ? await fetchLostWrites(cluster) : [];
   const { isRunning, failure: endFailure } = await collectAndStop(request, cluster, recorder, runFailure);
   unsubscribe();
@@ -369,7 +370,8 @@ function removeData(folder: string): void {
 /** Unless the run is valid, stores the data files, and leaves the nodes running if asked to. */
 async function endCluster(request: StoredRunRequest, cluster: Cluster, recorder: Recorder, valid: Results['valid']) {
   const collected = collectionFolder(request, recorder);
-  const dataFailure = valid === true ? null : await catchError(storeData(cluster, collected, recorder.folder));
+  const copy = () => storeData(cluster, collected, recorder.folder);
+  const dataFailure = valid === true ? null : await catchError(recorder.inLastPhase('copying data', copy));
   if (valid === true || !request.keepCluster || cluster.detach === null) {
     return { teardownFailure: (await catchError(cluster.stop())) ?? dataFailure };
   }
@@ -529,6 +531,13 @@ class Recorder {
     this.#waitingFor = '';
     this.#reportProgress();
     this.#ticker ??= setInterval(() => this.#reportProgress(), 1000);
+  }
+
+  /** Reports progress during work that follows `close`. */
+  async inLastPhase(phase: Phase, work: () => Promise<void>): Promise<void> {
+    using _ticker = setInterval(() => this.#reportProgress(), 1000);
+    this.setPhase(phase);
+    await work();
   }
 
   setWait(subject: string): void {

@@ -15,7 +15,7 @@ export function formatTracedEntry(index: number, { term, summary }: TracedEntry)
 }
 
 /**
- * Returns a clause saying that an entry holds some, but not all, of a client's transaction, which
+ * Returns a clause saying that an entry holds some, but not all, writes of a transaction, which
  * is then not atomic. Otherwise, returns an empty string.
  */
 export function describeSplit({ summary }: TracedEntry, operation: Pair | null): string {
@@ -28,6 +28,7 @@ export function describeSplit({ summary }: TracedEntry, operation: Pair | null):
   // parts.
   const parts = value.map(([name, ...rest]) => [name, ...rest.map((item) => JSON.stringify(item))].join(' '));
   const stored = summary.replace(/^txn /, '').split(', ');
-  const isSplit = stored.length < parts.length && stored.every((part) => parts.includes(part));
+  const lacksWrite = parts.some((part) => !part.startsWith('r ') && !stored.includes(part));
+  const isSplit = lacksWrite && stored.every((part) => parts.includes(part));
   return isSplit ? `, although that is only part of the transaction of client ${process}` : '';
 }

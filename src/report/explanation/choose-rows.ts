@@ -5,6 +5,7 @@
 // system would not do.
 
 import { isDeepStrictEqual } from 'node:util';
+import { concurrencyNs } from '../../checker/findings.ts';
 import type { AnomalyFocus, DiagramRow, Explanation } from '../../system/explanation.ts';
 import { distanceFrom } from '../rows/embed.ts';
 import { maxImportantPriority } from './diagram-data.ts';
@@ -23,8 +24,8 @@ const preVoteWindowNs = 100e6;
  * fault that is still active. If there are too many rows, the most important ones are kept, with
  * ties going to the most recent.
  *
- * `violation` is the run's first violation of a Raft invariant. It becomes the cause, unless a node
- * has a wrong row at the same time or earlier.
+ * `violation` is the finding's first violation of a Raft invariant. It becomes the cause, unless a
+ * node has a wrong row at the same time or earlier.
  */
 export function chooseRows(allRows: readonly DiagramRow[], focus: AnomalyFocus, violation?: DiagramRow): Explanation {
   const explanation = selectRows(allRows, focus);
@@ -126,7 +127,8 @@ export function withCause({ rows, omitted }: Explanation, cause: DiagramRow): Ex
  * Returns the row that caused the anomaly. That is usually the first wrong row, since later ones
  * tend to follow from it.
  */
-function findCause(rows: readonly DiagramRow[], { anomaly, cited }: AnomalyFocus): DiagramRow | undefined {
+function findCause(rows: readonly DiagramRow[], focus: AnomalyFocus): DiagramRow | undefined {
+  const { anomaly, cited } = focus;
   if (anomaly.kind === 'node-crash') {
     const crashedNode = anomaly.nodes?.[0];
     return crashedNode === undefined ? undefined : findCrashCause(rows, crashedNode);
@@ -135,7 +137,11 @@ function findCause(rows: readonly DiagramRow[], { anomaly, cited }: AnomalyFocus
   // Ignore crashes, and wrong responses to operations that the anomaly does not cite, because they
   // do not explain this anomaly.
   const violations = rows.filter(({ isViolation, kind }) => isViolation && kind !== 'crash');
-  return violations.find(({ operation }) => operation === undefined || cited.has(operation));
+  // A mistake that clients saw must be about their operations, or have happened around them.
+  const sinceNs = cited.size > 0 && focus.stall === undefined ? focus.fromNs - concurrencyNs : Number.NEGATIVE_INFINITY;
+  return violations.find(({ operation, isCited, timeNs }) =>
+    operation === undefined ? isCited || timeNs >= sinceNs : cited.has(operation),
+  );
 }
 
 /** Returns the data loss that the crashed process ran into, or else the crash itself. */

@@ -7,10 +7,13 @@
 import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import { eventsOf } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
 import { type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import type { AnomalyFocus } from '../../system/explanation.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
+import type { AnalyzedHistory } from '../input.ts';
+import { findFinalFaults } from '../timeline/phases.ts';
 import { stallOf, stallOfUnknown } from './stall.ts';
 
 /**
@@ -63,6 +66,18 @@ export function chooseFocus(
     operations: [...related, ...clientPairs],
     cited: new Set(clientPairs.flatMap(indicesOf)),
   };
+}
+
+export function withStoppedNodes(focus: AnomalyFocus, { results, operations }: AnalyzedHistory): AnomalyFocus {
+  const faults = [...results.faults, ...findFinalFaults(operations)];
+  const stops = [
+    ...faults.map((fault) => ({ timeNs: fault.startTime, nodes: nodesWith(fault, 'down') })),
+    ...eventsOf(operations, 'node-crash').map(({ time = 0, value }) => ({ timeNs: time, nodes: [value.node] })),
+  ];
+  // If no read is cited, as for a queue, the loss may have happened at any later time.
+  const hasRead = focus.operations.some(({ invocation }) => focus.traits.isRead(invocation));
+  const during = stops.filter(({ timeNs }) => timeNs >= focus.fromNs && (timeNs <= focus.untilNs || !hasRead));
+  return { ...focus, stoppedNodes: during.flatMap(({ nodes }) => nodes) };
 }
 
 /**

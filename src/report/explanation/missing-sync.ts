@@ -181,11 +181,14 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
   // number such as a sum or the next id. Anomalies about such numbers belong to no family.
   const mayEncode = ({ isText }: StoredLostWrite) => !isText || anomalyKind(focus.anomaly.kind).family === undefined;
 
+  const isRecognized = (write: StoredLostWrite) =>
+    hasValue(write) && hasKey(write) && !mayMatchByChance(write, [...words, ...keyWords]);
+
   // A disk write during the operation may belong to it even if the value is not recognized. A write
-  // after the acknowledgement must contain both the value and the key.
+  // after the acknowledgement must surely contain both the value and the key.
   const related = lost
     .filter(({ timeNs }) => timeNs >= startOf(operation) - toleranceNs)
-    .filter((write) => (isBeforeAck(write) ? hasValue(write) || mayEncode(write) : hasValue(write) && hasKey(write)));
+    .filter((write) => (isBeforeAck(write) ? hasValue(write) || mayEncode(write) : isRecognized(write)));
   // The nodes that have lost such a write.
   const losers = [...new Set(related.map(({ node }) => node))];
   const losersBeforeAck = new Set(related.filter(isBeforeAck).map(({ node }) => node));
@@ -202,12 +205,11 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
     .map((write) => {
       // `entry` is set if the cut undid the file's creation or renaming in an unsynced directory.
       const { node, isReadBack, entry, otherSyncNs = -Infinity, nextSyncNs = Infinity } = write;
-      const isRecognized = hasValue(write) && hasKey(write) && !mayMatchByChance(write, [...words, ...keyWords]);
       // Another sync during the operation may have saved the data elsewhere, as in a write-ahead
       // log. `otherSyncNs` is such a sync before the write, and `nextSyncNs` one after it.
       const mayHaveCopy = otherSyncNs >= startOf(operation) || nextSyncNs <= endOf(operation) + toleranceNs;
       const doubts = [
-        !isRecognized && 'this write belongs to that operation',
+        !isRecognized(write) && 'this write belongs to that operation',
         !isBeforeAck(write) && 'the value had been written before',
         !isProvenLost(operation, focus) && 'this loss led to the anomaly',
         isReadBack === null && `${node} reads that file when it starts`,

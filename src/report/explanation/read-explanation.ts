@@ -23,7 +23,7 @@ import type { TracedEvent } from '../../system/observer.ts';
 import type { ReportInput, RunData } from '../input.ts';
 import { chooseRows, withCause, withMissingSync, withStallCause } from './choose-rows.ts';
 import { ExplanationBuilder } from './explanation-builder.ts';
-import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
+import { chooseFocus, unknownVerdictFocus, wholeRunFocus, withStoppedNodes } from './focus.ts';
 import { findMissingSync, focusOn } from './missing-sync.ts';
 import { repeatedIdRow } from './repeated-id.ts';
 import { roleRows } from './role-rows.ts';
@@ -88,7 +88,7 @@ export async function readDiagram(
   const findings = results.findings.slice(0, maxExplanations);
   const exampleIndices = findings.flatMap(({ anomalies }) => anomalies.slice(0, 1));
   const examples = exampleIndices.flatMap((index) => results.anomalies[index] ?? []);
-  const focuses = examples.map((anomaly) => chooseFocus(anomaly, operations, pairs));
+  const focuses = examples.map((anomaly) => withStoppedNodes(chooseFocus(anomaly, operations, pairs), run));
   // An anomaly may be due to a missing sync: a node acknowledged an operation, and a power cut then
   // lost its unsynced disk write. If so, extend the focus to include those two events.
   const lostWrites = focuses.length === 0 ? [] : readLostWrites(folder);
@@ -107,8 +107,7 @@ export async function readDiagram(
   sampler.addOperations(pairs);
   const explanations = explained.map((feed, index) => {
     const { focus } = feed;
-    // Only the first explanation shows the run's earliest violation of a protocol invariant.
-    const violation = index === 0 ? earliestViolationRow(operations) : undefined;
+    const violation = findings[index] && earliestViolationRow(operations, findings[index]);
     const rows = feed.finish({ isComplete });
     const explanation = chooseRows(rows, focus, violation);
     const missingSync = missingSyncs[index];

@@ -1,8 +1,8 @@
 // Turns violations of Raft's invariants into rows of the sequence diagram. The earliest violation
-// is taken as the cause of a failed run, even if the report lists another anomaly first, such as a
-// lost write.
+// in a finding is taken as its cause, even if another anomaly names it, such as a lost write.
 
 import { generalRules } from '../../checker/protocol.ts';
+import type { Finding } from '../../checker/verdict.ts';
 import { type EventValue, eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { DiagramRow } from '../../system/explanation.ts';
@@ -13,13 +13,17 @@ export function violationRow({ rule, sentence, nodes }: EventValue<'broken-rule'
 }
 
 /**
- * Returns the row for a run's earliest violation, if any. Ignores the rule `stalled`, because a
+ * Returns the row for a finding's earliest violation, if any. Ignores the rule `stalled`, because a
  * lack of progress is only a symptom. stall-row.ts finds its cause. Also ignores the rules of a
  * system that is no Raft, since it is not known what follows from them.
  */
-export function earliestViolationRow(history: readonly Operation[]): DiagramRow | undefined {
+export function earliestViolationRow(
+  history: readonly Operation[],
+  { kind, related }: Pick<Finding, 'kind' | 'related'>,
+): DiagramRow | undefined {
   const ignored = ['stalled', ...Object.values(generalRules)];
-  const events = eventsOf(history, 'broken-rule').filter(({ value }) => !ignored.includes(value.rule));
+  const rules = [kind, ...Object.keys(related ?? {})].filter((rule) => !ignored.includes(rule));
+  const events = eventsOf(history, 'broken-rule').filter(({ value }) => rules.includes(value.rule));
   // Violations that were found in the nodes' traces have a `timeNs`. Clock skew can put those times
   // in the wrong order, whereas the order in the history is corrected for it. So of these
   // violations, only the first in the history is a candidate.

@@ -11,8 +11,10 @@ import { describeRelated, titleWithClass } from '../../checker/findings.ts';
 import { tellEpisode } from '../../checker/health/episodes.ts';
 import { groupFinder } from '../../checker/health/roles.ts';
 import { tellPowerCuts } from '../../checker/lead-up.ts';
+import { isProtocolRule } from '../../checker/protocol.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import type { DiagramRow, Explanation } from '../../system/explanation.ts';
+import { accountOf } from '../account.ts';
 import { describeAnomalyKind } from '../anomaly-descriptions.ts';
 import { formatTime, isBlank, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -29,10 +31,17 @@ import {
   type Timeline,
 } from '../timeline/timeline.ts';
 import type { TwoLeaders } from '../timeline/two-leaders.ts';
-import { citedOperations, indexPairs, type PairLookup } from './cited-operations.ts';
+import {
+  citedOperations,
+  describeClient,
+  describeOperation,
+  indexPairs,
+  operationLink,
+  type PairLookup,
+} from './cited-operations.ts';
 import { cycleDiagram } from './cycle-diagram.ts';
 import { stepList } from './faults-section.ts';
-import { faultsAt } from './finding-faults.ts';
+import { faultList } from './finding-faults.ts';
 
 const proofSummary = 'Proof from the recorded history';
 const indexNote = html`<p class="note">A number after # is the index of an event in the history, where requests, results and faults each count as events.</p>`;
@@ -107,14 +116,21 @@ function example(finding: Finding, index: number, cause: DiagramRow | null, cont
   }
   const id = anomalyId(index);
   const mark = context.timeline.marks.find((candidate) => candidate.id === id);
-  const atNs = cause?.timeNs ?? mark?.atNs;
+  // The page opens on the client's operation that went wrong, or else on the cause.
+  const culprit = context.pairOf(finding.operations[0] ?? -1);
+  const operation = culprit?.invocation.process === 'nemesis' ? undefined : culprit;
+  const atNs = (operation && mark?.atNs) ?? cause?.timeNs ?? mark?.atNs;
 
   const moment = atNs === undefined ? null : html` data-moment="${momentLink(atNs, id)}"`;
   const causeLine = cause === null ? null : html`<dt>Cause</dt><dd class="cause">${describeCause(cause, id)}</dd>`;
-  const needsIndexNote = finding === context.results.findings[0] && anomaly.operations.length > 0;
+  const needsIndexNote =
+    finding === context.results.findings[0] && anomaly.operations.length > 0 && !isProtocolRule(anomaly.kind);
   const evidence = html`${proof(anomaly, id, context)}${needsIndexNote ? indexNote : null}`;
   const subject = { finding, anomaly, id, cause, mark, atNs };
   const sentence = anomalyLine(subject, context);
+  const operationLine =
+    operation !== undefined &&
+    html`<dt>Operation</dt><dd class="operation">${operationLink(operation)} ${describeClient(operation)}: <code>${describeOperation(operation)}</code></dd>`;
   const faults = faultsLine(subject, context);
   const leadUp = [episodeLine(finding), powerCutLine(finding)];
   const leaders = leadersLine(subject, context);
@@ -124,11 +140,11 @@ function example(finding: Finding, index: number, cause: DiagramRow | null, cont
   // Without a cause, it shows the sentence instead.
   const parts = context.isBrief
     ? [
-        list(causeLine ?? sentence, faults, ...leadUp),
+        list(causeLine ?? sentence, operationLine, faults, ...leadUp),
         folded(proofSummary, [list(causeLine && sentence, leaders), evidence]),
       ]
     : [
-        list(causeLine, sentence, faults, ...leadUp, leaders),
+        list(causeLine, sentence, operationLine, faults, ...leadUp, leaders),
         context.hasCause ? folded(proofSummary, evidence) : evidence,
       ];
   return html`<div id="${id}"${moment}>${parts}</div>`;
@@ -142,7 +158,7 @@ interface Example {
   readonly cause: DiagramRow | null;
   /** The anomaly's place on the time axis. Undefined if its operations have no times. */
   readonly mark: AnomalyMark | undefined;
-  /** The time of the cause, or else of the mark. */
+  /** The moment on which the page opens. */
   readonly atNs: number | undefined;
 }
 
@@ -163,12 +179,11 @@ function anomalyLine({ finding, anomaly, id, cause, mark }: Example, context: An
   return html`<dt>${heading}</dt><dd>${sentence} ${timeLink(id, context)}</dd>`;
 }
 
-function faultsLine({ finding, mark, atNs }: Example, { timeline }: AnomalyContext): Content {
-  if (atNs === undefined || timeline.bands.length === 0) {
-    return null;
-  }
-  const untilNs = mark?.lastNs ?? atNs;
-  return html`<dt>Faults</dt><dd>${faultsAt(atNs, untilNs, finding, timeline)}</dd>`;
+function faultsLine({ finding, mark }: Example, { results, timeline }: AnomalyContext): Content {
+  const { faults } = accountOf(results, finding);
+  return (
+    faults !== undefined && html`<dt>Faults</dt><dd class="faults">${faultList(faults, mark?.atNs, timeline)}</dd>`
+  );
 }
 
 function episodeLine({ episode }: Finding): Content {
@@ -191,7 +206,8 @@ function leadersLine({ anomaly, atNs }: Example, { twoLeaders, groupsOf }: Anoma
 
 export function describeCause({ text, source, timeNs }: DiagramRow, id?: string): Html {
   const sourceLine = source !== undefined ? html`<code class="source">${source}</code>` : null;
-  const link = html`<a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>`;
+  const when = timeNs < 0 ? 'while the cluster was starting' : `at ${formatTime(timeNs)}`;
+  const link = html`<a class="nowrap" href="${momentLink(timeNs, id)}">${when}</a>`;
   return html`<b>${text}</b> ${link}${sourceLine}`;
 }
 
@@ -236,6 +252,9 @@ const detailsInDiagram: readonly string[] = ['transactions', 'edges', 'order'];
 
 /** Renders a diagram of the contradiction, and the operations that prove it. */
 function proof(anomaly: Anomaly, id: string, { pairOf, logs }: AnomalyContext): Html {
+  if (isProtocolRule(anomaly.kind)) {
+    return html`<p>The nodes themselves showed this violation, so no operation of a client is needed to prove it.</p>`;
+  }
   const diagram = clientLanes(anomaly, pairOf) ?? cycleDiagram(anomaly, pairOf) ?? logDiagram(anomaly, logs);
   const cited = citedOperations(anomaly, id, pairOf);
   const rawDetails = details(anomaly, diagram === null ? [] : detailsInDiagram);

@@ -93,7 +93,7 @@ function row(pair: Pair, bars: TimeBars, anomaly: Anomaly): Html {
 }
 
 /** Renders an operation's indices. If it has a time, they link to that moment of the timeline. */
-function operationLink({ invocation, completion }: Pair): Html | string {
+export function operationLink({ invocation, completion }: Pair): Html | string {
   const indices = completion === null ? `#${invocation.index}` : `#${invocation.index}, #${completion.index}`;
   if (invocation.time === undefined) {
     return indices;

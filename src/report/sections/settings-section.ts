@@ -4,7 +4,7 @@ import { describeScenario } from '../../controller/scenarios/table.ts';
 import { signaturesOf } from '../../controller/signature.ts';
 import { optionsOfValues, valuesOfSpec } from '../../controller/spec/command.ts';
 import { replayCommandOf, runFiles } from '../../controller/store/run-folder.ts';
-import { copyableCommand } from '../command.ts';
+import { copyableCommand, inlineCommand } from '../command.ts';
 import { formatTimestamp, isBlank, previewValue } from '../format.ts';
 import { type Content, type Html, html, linkTo } from '../html.ts';
 import type { ReportInput, RunFile } from '../input.ts';
@@ -37,7 +37,7 @@ export function settingsSection(input: ReportInput): Html {
   // A `live` page shows an unfinished run, which has no report file to replay from.
   const replayNote =
     input.live === undefined
-      ? html`<p class="note">Or, from this file alone: <code>${replayCommandOf(runFiles.report, options)}</code></p>`
+      ? html`<p class="note">Or, from this file alone: ${inlineCommand(replayCommandOf(runFiles.report, options))}</p>`
       : null;
 
   const files = input.files !== null ? html`<h3>Files</h3>${fileList(input.files)}` : null;

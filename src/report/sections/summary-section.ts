@@ -1,4 +1,5 @@
 import { groupChecks } from '../check-lines.ts';
+import { inlineCommand } from '../command.ts';
 import { describeNotTested, type RunDigest } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
@@ -46,6 +47,6 @@ function limits(digest: RunDigest): Content {
     firstNote('errors', digest.errors),
     firstNote('warning', digest.warnings),
     gaps !== null &&
-      html`<dt class="note"><a href="#checks">not tested</a></dt><dd class="note">${gaps}; try <code>${digest.nextCommand}</code></dd>`,
+      html`<dt class="note"><a href="#checks">not tested</a></dt><dd class="note">${gaps}; try ${inlineCommand(digest.nextCommand)}</dd>`,
   ];
 }

@@ -225,7 +225,8 @@ export function outcomeOfFailure(run: FailedRun): RunOutcome {
 /** Adds what only a stored run has: its folder, cause and lead-up, and a harness failure. */
 export function withStoredRun(outcome: RunOutcome, run: CheckedRun, folder: string): RunOutcome {
   const error = run.interrupted ? errorToJson(interruptedError('before it had a verdict')) : run.error;
-  const leadUp = run.findings.slice(0, 1).flatMap(leadUpFacts);
+  const logged = run.logLines?.map((line) => ['log', line] as const) ?? [];
+  const leadUp = [...run.findings.slice(0, 1).flatMap(leadUpFacts), ...logged];
   return {
     ...outcome,
     folder: relativePath(folder, run.folder),

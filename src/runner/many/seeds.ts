@@ -20,6 +20,7 @@ import type { RunShrinkResult } from '../shrink/shrink-run.ts';
 import { exitStatus, mergeStatuses } from '../status.ts';
 import { containerRuns } from './container-runs.ts';
 import { currentCommit } from './git.ts';
+import { withOwnRuns } from './own-runs.ts';
 import type { RunRecord } from './record.ts';
 import { wasInterrupted } from './record.ts';
 import { RecordFile } from './record-file.ts';
@@ -82,7 +83,13 @@ export async function runSeeds(seeds: SeedsRequest, context: Context): Promise<S
   const settings = { ...seeds, folder, interrupt, isNightly: false, recall };
   await using simulations = new SimulatedRuns(settings);
   const pool = test.backend === 'sim' ? simulations : containerRuns(seeds.parallel, settings);
-  const { runs, notValid } = await executeSeeds(seeds, test, pool, log, context);
+  const { runs, notValid } = await executeSeeds(
+    seeds,
+    test,
+    pool,
+    (record) => log.add(withOwnRuns(record, folder)),
+    context,
+  );
   const isStopped = interrupt.requested;
   const worst = worstOf(notValid);
 
@@ -93,7 +100,7 @@ export async function runSeeds(seeds: SeedsRequest, context: Context): Promise<S
   let shrunk: RunShrinkResult | null = null;
   if (worst?.valid === false && worst.folder !== null && pool === simulations && shrinkMs > 0 && !isStopped) {
     const { record, result } = await simulations.shrink(test, worst, worst.signatures[0]!.id, shrinkMs, context);
-    log.replace(worst, record);
+    log.replace(withOwnRuns(worst, folder), withOwnRuns(record, folder));
     shrunk = result;
   }
 
@@ -120,7 +127,13 @@ export function describeSeeds({ summary, notValid, requested }: SeedsResult): st
 }
 
 /** Resolves to the runs that were stored, and to the records of those that are not valid. */
-async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log: RecordLog, context: Context) {
+async function executeSeeds(
+  seeds: SeedsRequest,
+  test: TestCase,
+  pool: Pool,
+  store: (record: RunRecord) => void,
+  context: Context,
+) {
   const { request, options, firstSeed, count, configured } = seeds;
   const names = [...new Set(rotationOf(scenarioContext(request)))];
   const scenarios = names.length === 1 ? `scenario ${names[0]}` : `${names.length} scenarios in turn`;
@@ -157,7 +170,7 @@ async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log
   for await (const record of runMany(pool, { next, interrupt: context.interrupt, configured })) {
     clearInterval(startTimer);
     events.end(record.index);
-    log.add(record);
+    store(record);
     if (record.valid !== true) {
       notValid.push(record);
     }

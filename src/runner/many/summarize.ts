@@ -27,6 +27,7 @@ import type {
   Ledger,
   LedgerEntry,
   PastNightly,
+  ReportLink,
   RunCounts,
   Shard,
   Summary,
@@ -35,7 +36,7 @@ import type {
 import { summaryFormat } from './summary.ts';
 import { memoryOf } from './sweeps.ts';
 import { entriesOf, groupBySymptom } from './symptoms.ts';
-import { addSuccesses, groupOf, mapGroup, type RunGroup, type Tally, type TestTally } from './tally.ts';
+import { addSuccesses, groupOf, idsOf, mapGroup, type RunGroup, type Tally, type TestTally } from './tally.ts';
 import type { TestCase } from './test-case.ts';
 import { systemOf } from './test-case.ts';
 import type { TestRuns } from './verdict.ts';
@@ -103,12 +104,12 @@ export function summarize(runs: Tally, plan: RunPlan & Ending, ledger?: KnownFai
   const interrupted = parts.flatMap(({ tally }) => tally.interrupted);
   // An error that an interrupted run has logged is a failure all the same.
   const groups = [...parts.flatMap(({ ended }) => ended), ...interrupted.filter((run) => !isDropped(run)).map(groupOf)];
-  const tests = executed.map(summarizeTest);
   const skippedTests = planned.filter((part) => !executed.includes(part)).map(({ test }) => test.name);
 
   const isComplete = !plan.wasInterrupted && missingShards.length === 0 && shard === null;
   const night = { ref: refOf(plan), release, parts, groups, hasLedger, isComplete, recorded, seenEarlier };
   const entries = nextFailures(before, night, accept);
+  const tests = executed.map((part) => summarizeTest(part, entries));
   const failures = groupBySymptom(entries, id);
   const isFailing = failures.some(failsJob);
   const { valid, summary } = verdictOfTests(tests, executed);
@@ -212,15 +213,24 @@ function workloadsOf(parts: readonly TestRuns[], verdict: boolean) {
   return Object.fromEntries([...bySystem].map(([system, workloads]) => [system, [...workloads].sort()]));
 }
 
-function summarizeTest({ test, tally, counted: runs }: TestRuns): TestResult {
+function summarizeTest({ test, tally, counted: runs }: TestRuns, failures: readonly Failure[]): TestResult {
   const { name, backend, system, workload, nemesis, nodes, bug, kind, servers } = test;
   const variantsOf = () =>
     [...Map.groupBy(runs, (run) => `${run.workload} ${run.scenario}`).values()].map((own) => {
       return { workload: own[0]!.workload, scenario: own[0]!.scenario, counts: countVerdicts(own) };
     });
+  const accepted = failures.filter((failure) => failure.system === systemOf(test) && failure.state === 'accepted');
+  const areAccepted = (ids: readonly string[]) =>
+    ids.length > 0 && ids.every((id) => accepted.some(({ signature }) => signature.id === id));
+  const acceptedRuns = sizeOf(runs.filter((run) => run.valid === false && areAccepted(idsOf(run))));
+  const rankOf = ({ valid, isAccepted }: ReportLink) => (valid === true ? 2 : Number(isAccepted === true));
   const reports = tally.reports
-    .toSorted((a, b) => Number(a.valid === true) - Number(b.valid === true) || a.index - b.index)
-    .map(({ seed, valid, folder }) => ({ seed, valid, path: `${folder}/${runFiles.report}` }));
+    .toSorted((a, b) => a.index - b.index)
+    .map(({ seed, valid, folder, ids }): ReportLink => {
+      const path = `${folder}/${runFiles.report}`;
+      return { seed, valid, ...(valid === false && areAccepted(ids) && { isAccepted: true }), path };
+    })
+    .sort((a, b) => rankOf(a) - rankOf(b));
   return {
     name,
     backend,
@@ -232,6 +242,7 @@ function summarizeTest({ test, tally, counted: runs }: TestRuns): TestResult {
     kind,
     servers,
     counts: countVerdicts(runs),
+    ...(acceptedRuns > 0 && { acceptedRuns }),
     unknownReason: unknownReasonOf(test, runs),
     milestones: Object.fromEntries(tally.milestones),
     outcomes: { ...tally.outcomes },

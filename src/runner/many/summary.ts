@@ -13,7 +13,7 @@ import type { SystemKind } from '../../system/kind.ts';
 import type { RunRecord, SuccessTally } from './record.ts';
 import type { Situation } from './situations.ts';
 
-export const summaryFormat = 3;
+export const summaryFormat = 4;
 
 /**
  * The results of `nightly` or of `run --seeds`, stored as `summary.json`. The page, `junit.xml` and
@@ -130,6 +130,8 @@ export interface TestLabels {
 
 export interface TestResult extends TestLabels {
   readonly counts: RunCounts;
+  /** How many of the invalid runs had only accepted failures. Absent if none had. */
+  readonly acceptedRuns?: number;
   /** Why the runs without a verdict leave the whole test without one. Null if they do not. */
   readonly unknownReason: string | null;
   /** The number of runs with a verdict that reached each milestone, such as `determinism`. */
@@ -150,7 +152,7 @@ export interface TestResult extends TestLabels {
    * succeeded.
    */
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
-  /** Links to the reports for this test's runs, with non-valid runs first. */
+  /** Links to the reports of this test's runs. Non-valid runs come first, unless accepted. */
   readonly reports: readonly ReportLink[];
 }
 
@@ -167,6 +169,8 @@ export interface RunCounts {
 export interface ReportLink {
   readonly seed: number;
   readonly valid: Validity;
+  /** Set if the run is invalid, but all its failures are accepted. */
+  readonly isAccepted?: true;
   /**
    * The slash-separated path relative to the summary's folder, such as
    * `runs/redis-register/20261218T230102.123Z/report.html`.

@@ -8,7 +8,7 @@ import type { Milestone } from './milestones.ts';
 import type { RunRecord, SuccessTally } from './record.ts';
 import { noVerdictCodes, wasInterrupted } from './record.ts';
 import { faultsOf } from './situations.ts';
-import type { Proof, ReportLink, TestResult } from './summary.ts';
+import type { Proof, TestResult } from './summary.ts';
 import type { TestCase } from './test-case.ts';
 import { UnknownStreak } from './unknown-streak.ts';
 
@@ -29,6 +29,16 @@ interface WarningCount {
   readonly sentence: string;
   readonly seed: number;
   readonly runs: number;
+}
+
+interface StoredRun extends Pick<RunRecord, 'index' | 'seed' | 'valid'> {
+  readonly folder: string;
+  readonly ids: readonly string[];
+}
+
+/** The ids of a run's failures, and of those that they probably caused. */
+export function idsOf({ signatures }: RunRecord): string[] {
+  return signatures.flatMap(({ id, subsumed = [] }) => [id, ...subsumed.map((each) => each.id)]);
 }
 
 const maxExamples = 3;
@@ -103,7 +113,7 @@ export class TestTally {
   readonly interrupted: RunRecord[] = [];
   readonly streak: UnknownStreak;
   readonly outcomes = { ok: 0, fail: 0, info: 0 };
-  readonly reports: (Omit<ReportLink, 'path'> & { readonly folder: string; readonly index: number })[] = [];
+  readonly reports: StoredRun[] = [];
   /** The scenarios that had a turn, even if the machine lacked their faults and another one ran. */
   readonly playedScenarios = new Set<string | undefined>();
   /** The situations that any run reached or missed. */
@@ -148,7 +158,7 @@ export class TestTally {
     this.outcomes.fail += outcomes.fail;
     this.outcomes.info += outcomes.info;
     if (folder !== null) {
-      this.reports.push({ index, seed, valid, folder });
+      this.reports.push({ index, seed, valid, folder, ids: idsOf(run) });
     }
     const { queue = [] } = this.test;
     this.playedScenarios.add(run.scenario).add(queue[index % queue.length]?.scenario);

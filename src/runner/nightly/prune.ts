@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { errorCode } from '../../base/errors.ts';
 import { listFilesRecursive, resolveFile } from '../../base/real/folder-files.ts';
 import { readResults, runFiles, writeRunFile } from '../../controller/store/run-folder.ts';
+import { inlineCommand } from '../../report/command.ts';
 import { renderDocument } from '../../report/document.ts';
 import { html } from '../../report/html.ts';
 import { recentNightlyCount } from '../many/recent-nightlies.ts';
@@ -40,7 +41,7 @@ function pruneRun(nightlyDir: string, path: string, { summary, command }: RunRec
   }
 
   // The night's page links to the report, which links to the files. So a short page replaces it.
-  const body = html`<section><h1>A valid run</h1><p>${summary}</p><p>To repeat it: <code>${command}</code></p></section>`;
+  const body = html`<section><h1>A valid run</h1><p>${summary}</p><p>To repeat it: ${inlineCommand(command)}</p></section>`;
   const footer = `Its history, logs and full report were removed after ${recentNightlyCount} more nightly runs.`;
   writeRunFile(folder, runFiles.report, renderDocument({ title: 'A valid run', body, footer }));
   for (const file of listFilesRecursive(folder).filter((file) => nodeOutput.test(file.path))) {

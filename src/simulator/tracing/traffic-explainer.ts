@@ -173,6 +173,12 @@ class TrafficExplainer implements TraceExplainer {
     if (!isMissed || this.#isPassedOn || !this.#isRelevant(wordsOf(invocation.value).join(' '))) {
       return '';
     }
+    // Otherwise the node would still have had the value in its memory.
+    const { operations, stoppedNodes = [], traits } = this.#focus;
+    const isReadElsewhere = ({ invocation: read }: Pair) => traits.isRead(read) && read.node !== invocation.node;
+    if (!stoppedNodes.includes(invocation.node ?? '') && !operations.some(isReadElsewhere)) {
+      return '';
+    }
     return ', before the trace shows it sending that value to another node or writing a file';
   }
 

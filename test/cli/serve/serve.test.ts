@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { AxeResults } from 'axe-core';
 import type { Page } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { LoopbackServer } from '../../../src/base/real/loopback-server.ts';
 import { serveRuns } from '../../../src/cli/serve/server.ts';
 import { findRuns } from '../../../src/controller/store/run-list.ts';
@@ -200,10 +200,11 @@ const chromiumPath = needsChromium();
 describe.skipIf(chromiumPath === false)('in a browser', { tags: 'slow' }, () => {
   let browser: SharedPage;
 
-  beforeAll(async () => {
+  // A page that reloads itself could interrupt the next test's navigation.
+  beforeEach(async () => {
     browser = await SharedPage.launch(chromiumPath);
   });
-  afterAll(() => browser.close());
+  afterEach(() => browser.close());
 
   async function open(path: string, width = 1280, colorScheme: 'light' | 'dark' = 'light'): Promise<Page> {
     return (await browser.open(server.url + path, { width, colorScheme })).page;
@@ -226,6 +227,7 @@ describe.skipIf(chromiumPath === false)('in a browser', { tags: 'slow' }, () => 
   ] as const)('keeps the selection while a running test becomes its report, at %i px', async (width, colorScheme) => {
     const run = begin('live', 200);
     const page = await open('', width, colorScheme);
+    await page.uncheck('#refresh');
     await expectSound(page);
     await page.click('a[href*="/live/"]');
     await page.uncheck('#refresh');
@@ -238,6 +240,31 @@ describe.skipIf(chromiumPath === false)('in a browser', { tags: 'slow' }, () => 
     await page.locator('.badge.valid').waitFor();
     expect(await page.evaluate('location.hash')).toBe(selected);
     rmSync(dirname(run.folder), { recursive: true });
+  });
+
+  it('adds a new run to the list, and leaves the focus where it was', async () => {
+    const page = await open('');
+    const link = `a[href*="${valid}"]`;
+    await page.focus(link);
+    const run = begin('later');
+    await page.locator('a[href*="/later/"]').waitFor();
+    await page.locator(`${link}:focus`).waitFor();
+    rmSync(dirname(run.folder), { recursive: true });
+  });
+
+  it('keeps the focus in a running test, and does not say that it has ended', async () => {
+    const run = begin('focused', 200);
+    const page = await open(`${run.path}/report.html`);
+    expect(await page.locator('main').textContent()).not.toContain('the run ended');
+    await page.getByRole('button', { name: 'Zoom in' }).focus();
+    await page.waitForEvent('load');
+    await expect.poll(() => page.evaluate('document.activeElement.ariaLabel')).toBe('Zoom in');
+    rmSync(dirname(run.folder), { recursive: true });
+  });
+
+  it('shows the latest run under its link', async () => {
+    const page = await open('runs/latest/report.html');
+    expect(await page.locator('#verdict .badge').textContent()).toMatch(/valid/i);
   });
 
   it('lets the scripts of a report draw charts, but not read other runs', async () => {

@@ -499,6 +499,7 @@ describe('an explanation', () => {
     const value = [
       ['r', 'y', null],
       ['append', 'x', 5],
+      ['append', 'z', 6],
     ];
     const flagged = (summary: string) => {
       const append: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary }] }];
@@ -509,7 +510,8 @@ describe('an explanation', () => {
       return wrongRows(rows).filter((text) => /only part .* client 4/.test(text));
     };
     expect(flagged('txn append "x" 5')).toHaveLength(1);
-    expect(flagged('txn r "y" null, append "x" 5')).toEqual([]);
+    expect(flagged('txn r "y" null, append "x" 5, append "z" 6')).toEqual([]);
+    expect(flagged('txn append "x" 5, append "z" 6')).toEqual([]);
   });
 
   it('ends with the violated invariant', () => {

@@ -34,7 +34,12 @@ function decoded(text: string): { text: string; content: Content } {
   };
 }
 
-function explain(kind: string, messages: readonly Message[], details: Record<string, number> = { element: 17 }) {
+function explain(
+  kind: string,
+  messages: readonly Message[],
+  details: Record<string, number> = { element: 17 },
+  stoppedNodes = ['n1'],
+) {
   const anomaly = { kind, sentence: '', operations: [0], details };
   const stall = ['not-resumed', 'no-recovery'].includes(kind)
     ? { fromNs: 50, untilNs: 100, lagging: [], faulted: [] }
@@ -48,6 +53,7 @@ function explain(kind: string, messages: readonly Message[], details: Record<str
     traits,
     operations: [pair],
     cited: new Set([0]),
+    stoppedNodes,
   };
   const rows: DiagramRow[] = [];
   const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (row) => rows.push(row), {});
@@ -166,6 +172,11 @@ it('does not claim that a value was never sent, if the trace has shortened a mes
     explain('lost', [[1, 2, 'n1:1', 'db:5', text]]).explainer.describeConflict(pair);
   expect(conflictAfter('INSERT 3')).not.toBe('');
   expect(conflictAfter('INSERT '.padEnd(200, 'x'))).toBe('');
+});
+
+it('does not blame durability for a loss on a node that never stopped', () => {
+  const { explainer } = explain('lost', [[1, 2, 'n1:1', 'db:5', 'INSERT 3']], { element: 17 }, []);
+  expect(explainer.describeConflict(pair)).toBe('');
 });
 
 describe('a subscription whose connection has closed', () => {

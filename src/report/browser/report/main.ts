@@ -3,11 +3,12 @@
 
 import { charts, enableRedraw } from '../charts.ts';
 import { enableCopying } from '../clipboard.ts';
+import { enableRefresh } from '../refresh.ts';
+import { data } from './data.ts';
 import { enableDiagram } from './diagram.ts';
 import { drawLanes } from './lanes.ts';
 import { enableNavigation } from './navigation.ts';
 import { enableNetwork } from './network.ts';
-import { enableRefresh } from './refresh.ts';
 import { enableRows } from './rows.ts';
 import { drawRunCharts } from './run-charts.ts';
 import { enableTimeline } from './view.ts';
@@ -24,7 +25,8 @@ void Promise.all([drawLanes(), drawRunCharts(), hasNetwork && enableNetwork()]).
   document.body.ariaBusy = null;
 });
 enableRedraw();
-enableRefresh();
+// The server reads the whole run for each reload, so a longer run is reloaded less often.
+enableRefresh(Math.max(2000, (data.end * 1000) / 20));
 enableRows();
 enableTimeline();
 enableNavigation();

@@ -3,12 +3,13 @@
 import { shortenError } from '../../../base/error-text.ts';
 import { shellQuote } from '../../../base/escape.ts';
 import { formatCount, truncateText } from '../../../base/format.ts';
+import { sumOf } from '../../../base/numbers.ts';
 import { flagOf } from '../../../base/options.ts';
-import type { Validity } from '../../../checker/verdict.ts';
 import { runFiles } from '../../../controller/store/run-folder.ts';
 import { describeSignature } from '../../../report/format.ts';
 import { hasLogged } from '../record.ts';
-import type { Failure, LedgerEntry, NightlyRef, RunCounts, Summary } from '../summary.ts';
+import { sumCounts } from '../summarize.ts';
+import type { Failure, LedgerEntry, NightlyRef, Summary, TestResult } from '../summary.ts';
 
 export function titleOf({ system, signature: { workload, title } }: LedgerEntry): string {
   return shortenError(`${system}${workload === null ? '' : `, ${workload}`}: ${title}`, 200);
@@ -91,6 +92,12 @@ export function dateOf({ startedAt }: NightlyRef): string {
   return startedAt.slice(0, 10);
 }
 
+/** Names one of several nights: by its date, and by its time too if another has that date. */
+export function nameAmong(nights: readonly NightlyRef[], night: NightlyRef): string {
+  const isAlone = nights.every((other) => other.id === night.id || dateOf(other) !== dateOf(night));
+  return isAlone ? dateOf(night) : `${dateOf(night)} ${night.startedAt.slice(11, 16)}`;
+}
+
 /** The date and commit of a nightly run, such as `2026-12-18 at commit 3f2a9c01be`. */
 export function formatNightlyRun(nightly: NightlyRef): string {
   return dateOf(nightly) + commitSuffix(nightly);
@@ -108,14 +115,18 @@ export function shortCommit(commit: string): string {
   return commit.slice(0, 10);
 }
 
-/**
- * Formats the run counts that are not zero, as in `412 valid, 7 INVALID`. `verdict` is the verdict
- * of the whole nightly run. If it is valid, the user has accepted all failures as known, and the
- * label says so.
- */
-export function formatRunCounts({ valid, invalid, inconclusive }: RunCounts, verdict?: Validity): string {
-  const failed = verdict === true ? 'with an accepted failure' : 'INVALID';
-  const counts = Object.entries({ valid, [failed]: invalid, 'without a verdict': inconclusive });
-  const labels = counts.filter(([, count]) => count > 0).map(([label, count]) => `${formatCount(count)} ${label}`);
+/** Formats the run counts that are not zero, as in `412 valid, 7 INVALID`. */
+export function formatRunCounts(tests: readonly Pick<TestResult, 'counts' | 'acceptedRuns'>[]): string {
+  const { valid, invalid, inconclusive } = sumCounts(tests);
+  const accepted = sumOf(tests, ({ acceptedRuns = 0 }) => acceptedRuns);
+  const counts = {
+    valid,
+    INVALID: invalid - accepted,
+    'with an accepted failure': accepted,
+    'without a verdict': inconclusive,
+  };
+  const labels = Object.entries(counts).flatMap(([label, count]) =>
+    count > 0 ? `${formatCount(count)} ${label}` : [],
+  );
   return labels.length === 0 ? 'none' : labels.join(', ');
 }

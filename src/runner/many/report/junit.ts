@@ -31,13 +31,13 @@ export function renderSummaryJunit(nightly: Summary): string {
 }
 
 function toJunitCase(test: TestResult, { failures, inconclusive }: Summary): JunitCase {
-  const { name, system, backend, counts } = test;
+  const { name, system, backend } = test;
   const identity = { group: `${system} ${backend}`, name };
 
   // `failsJob` excludes the failures that are fixed, or that the user has accepted.
   const own = failures.filter((failure) => failsJob(failure) && failure.tests.includes(name));
   if (own.length > 0) {
-    const message = `${own.map(titleOf).join('; ')} (${formatRunCounts(counts)})`;
+    const message = `${own.map(titleOf).join('; ')} (${formatRunCounts([test])})`;
     const text = own.map((failure) => `${failure.state}: ${failure.signature.sentence}\n${reproduceCommand(failure)}`);
     return { ...identity, valid: false, message, text: text.join('\n\n') };
   }

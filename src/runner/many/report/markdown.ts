@@ -3,7 +3,6 @@ import { plural } from '../../../base/format.ts';
 import { formatTimestamp } from '../../../report/format.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from '../../../report/markdown.ts';
 import { currentFailures } from '../failures.ts';
-import { sumCounts } from '../summarize.ts';
 import type { InconclusiveReason, LedgerEntry, Summary } from '../summary.ts';
 import { formatCoverage } from './coverage-section.ts';
 import {
@@ -26,7 +25,7 @@ export function renderMarkdown(nightly: Summary): string {
   const facts = [
     formatTimestamp(startedAt) + commitSuffix(nightly),
     plural(tests.length, 'test'),
-    `runs: ${formatRunCounts(sumCounts(tests), valid)}`,
+    `runs: ${formatRunCounts(tests)}`,
   ];
   const subject = shortenError(summary, 600);
   const heading = isPassedShard(nightly) ? `## partial: ${escapeMarkdown(subject)}` : verdictHeading(valid, subject);

@@ -9,12 +9,12 @@ import { formatTimestamp, verdictLabel } from '../../../report/format.ts';
 import { type Content, type Html, html, linkTo } from '../../../report/html.ts';
 import { dataElement } from '../../../report/page-data.ts';
 import { verdictBadge, verdictClass, verdictSymbol } from '../../../report/sections/header-section.ts';
-import { sumCounts, toPastNightly } from '../summarize.ts';
+import { toPastNightly } from '../summarize.ts';
 import type { InconclusiveReason, PastNightly, Summary } from '../summary.ts';
 import { entriesOf } from '../symptoms.ts';
 import { coverageSection } from './coverage-section.ts';
-import { failuresSection } from './failures-section.ts';
-import { commitSuffix, dateOf, formatRunCounts, isPassedShard } from './format.ts';
+import { failuresSection, type PageFinder } from './failures-section.ts';
+import { commitSuffix, formatRunCounts, isPassedShard, nameAmong } from './format.ts';
 import { sweepSection } from './sweep-section.ts';
 import { trendsData, trendsSection } from './trends-section.ts';
 
@@ -28,15 +28,19 @@ const maxTableNights = 7;
 const maxReportLinks = 10;
 
 /** Renders a nightly report. `pastRuns` lists earlier nightly runs, oldest first. */
-export function renderSummaryPage(nightly: Summary, pastRuns: readonly PastNightly[]): string {
+export function renderSummaryPage(
+  nightly: Summary,
+  pastRuns: readonly PastNightly[],
+  pageOf: PageFinder = () => null,
+): string {
   const nightlyRuns = [...pastRuns, toPastNightly(nightly)];
   const recentRuns = nightlyRuns.slice(-maxTrendRuns);
   const hasTrends = recentRuns.length > 1 && nightly.shard === null;
   return renderDocument({
-    title: `${isPassedShard(nightly) ? 'partial' : verdictLabel(nightly.valid)} · ${subjectOf(nightly).toLowerCase()} of ${dateOf(nightly)}`,
+    title: `${isPassedShard(nightly) ? 'partial' : verdictLabel(nightly.valid)} · ${subjectOf(nightly).toLowerCase()} of ${nameAmong(nightlyRuns, nightly)}`,
     style: readBrowserAsset('nightly.css'),
     body: html`${header(nightly)}
-${failuresSection(nightly, nightlyRuns.slice(-maxTableNights))}
+${failuresSection(nightly, nightlyRuns.slice(-maxTableNights), pageOf)}
 ${inconclusiveSection(nightly)}
 ${warningsSection(nightly)}
 ${coverageSection(nightly, pastRuns)}
@@ -66,7 +70,7 @@ function header(nightly: Summary): Html {
   return html`<header class="top ${verdictClass(isPartial ? 'unknown' : valid)}">
 <p class="brand">${subjectOf(nightly)} of ${formatTimestamp(startedAt)}</p>
 <h1>${badge} <span>${summary}</span></h1>
-<p class="note">Runs: ${formatRunCounts(sumCounts(tests), valid)}${duration}${commitSuffix(nightly)}</p>
+<p class="note">Runs: ${formatRunCounts(tests)}${duration}${commitSuffix(nightly)}</p>
 </header>`;
 }
 
@@ -78,15 +82,16 @@ function warningsSection({ warnings }: Summary): Content {
 <ul class="tests">${warnings.map((warning) => html`<li>${warning}</li>`)}</ul></section>`;
 }
 
-function testsSection({ tests, skippedTests, valid: verdict }: Summary): Html {
-  const items = tests.map(({ name, counts, reports }) => {
+function testsSection({ tests, skippedTests }: Summary): Html {
+  const items = tests.map((test) => {
+    const { name, reports } = test;
     const links = reports
       .slice(0, maxReportLinks)
       .map(
-        ({ seed, valid, path }) =>
-          html` <a class="nowrap" href="${linkTo(path)}">${verdictSymbol(valid)} seed ${seed}</a>`,
+        ({ seed, valid, isAccepted, path }) =>
+          html` <a class="nowrap" href="${linkTo(path)}">${isAccepted ? 'accepted:' : verdictSymbol(valid)} seed ${seed}</a>`,
       );
-    return html`<li>${name}: <b>${formatRunCounts(counts, verdict)}</b>${links}</li>`;
+    return html`<li>${name}: <b>${formatRunCounts([test])}</b>${links}</li>`;
   });
   const skipped = skippedTests.map((name) => html`<li>${name}: <b>not run</b></li>`);
   return html`<details class="others"><summary>${plural(tests.length, 'test')}, with reports</summary>

@@ -8,7 +8,7 @@ import { formatStates } from '../failures.ts';
 import type { SuccessTally } from '../record.ts';
 import type { LedgerEntry, PastNightly } from '../summary.ts';
 import { statesOfNight } from '../symptoms.ts';
-import { dateOf, formatRunCounts, shortCommit } from './format.ts';
+import { formatRunCounts, nameAmong, shortCommit } from './format.ts';
 
 /**
  * Charts recent nightly runs, oldest first: recovery times and the operation success rate
@@ -62,20 +62,24 @@ export function nightlyRunsTable(
   entries: readonly LedgerEntry[],
   reportUrlOf: (nightly: PastNightly) => string | null = () => null,
 ): Html {
-  const rows = nightlyRuns.map((nightly) => tableRow(nightly, entries, reportUrlOf(nightly)));
+  const rows = nightlyRuns.map((nightly) =>
+    tableRow(nightly, nameAmong(nightlyRuns, nightly), entries, reportUrlOf(nightly)),
+  );
   return html`<table class="stack"><thead><tr><th>date</th><th>verdict</th><th>commit</th><th>runs</th><th class="num">median recovery</th><th>failures</th></tr></thead>
 <tbody>${rows}</tbody></table>`;
 }
 
-function tableRow(nightly: PastNightly, entries: readonly LedgerEntry[], page: string | null): Html {
+function tableRow(nightly: PastNightly, name: string, entries: readonly LedgerEntry[], page: string | null): Html {
   const { valid, counts, recoveryMs } = nightly;
   const recovery = recoveryMs === null ? '–' : formatDuration(recoveryMs.median * 1e6);
-  const date = page === null ? dateOf(nightly) : html`<a href="${page}">${dateOf(nightly)}</a>`;
+  const date = page === null ? name : html`<a href="${page}">${name}</a>`;
+  // The ledger does not count accepted runs, but a valid night can have no others that failed.
+  const runs = formatRunCounts([{ counts, acceptedRuns: valid === true ? counts.invalid : 0 }]);
   const commit = nightly.commit !== null ? shortCommit(nightly.commit) : null;
   const verdictCell = html`<td class="nowrap ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</td>`;
   const recoveryCell = html`<td class="num" data-label="median recovery">${recovery}</td>`;
   return html`<tr><td class="nowrap">${date}</td>${verdictCell}
-<td class="code">${commit}</td><td>${formatRunCounts(counts, valid)}</td>${recoveryCell}
+<td class="code">${commit}</td><td>${runs}</td>${recoveryCell}
 <td class="wide">${formatStates(statesOfNight(nightly, entries))}</td></tr>
 `;
 }
@@ -84,7 +88,7 @@ function tableRow(nightly: PastNightly, entries: readonly LedgerEntry[], page: s
 export function trendsData(nightlyRuns: readonly PastNightly[]): TrendsData {
   return {
     nightlies: nightlyRuns.map((nightly) => ({
-      date: dateOf(nightly),
+      date: nameAmong(nightlyRuns, nightly),
       median: nightly.recoveryMs?.median ?? null,
       max: nightly.recoveryMs?.max ?? null,
     })),

@@ -1,12 +1,13 @@
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeRunFile } from '../../../controller/store/run-folder.ts';
 import { exitStatusOf } from '../../status.ts';
-import type { PastNightly, Summary } from '../summary.ts';
+import type { NightlyRef, PastNightly, Summary } from '../summary.ts';
 import { renderSummaryJunit } from './junit.ts';
 import { renderMarkdown } from './markdown.ts';
 import { renderSummaryPage } from './page.ts';
 
-/** The files in the folder of many runs. Only a nightly run has `manifest` and `runs`. */
+/** The files in the folder of many runs. Only a nightly run has a `manifest`. */
 export const resultFiles = {
   /** The options and tests. With the records, they suffice to resume or summarize the runs. */
   manifest: 'manifest.json',
@@ -35,6 +36,10 @@ export function writeSummary(folder: string, summary: Summary, pastRuns: readonl
   writeRunFile(folder, resultFiles.summary, `${JSON.stringify(summary, null, 2)}\n`);
   writeRunFile(folder, resultFiles.junit, renderSummaryJunit(summary));
   writeRunFile(folder, resultFiles.markdown, renderMarkdown(summary));
-  writeRunFile(folder, resultFiles.page, renderSummaryPage(summary, pastRuns));
+  const pageOf = ({ id }: NightlyRef) => {
+    const path = `../${id}/${resultFiles.page}`;
+    return existsSync(join(folder, path)) ? path : null;
+  };
+  writeRunFile(folder, resultFiles.page, renderSummaryPage(summary, pastRuns, pageOf));
   return { status: exitStatusOf(summary.valid), report: join(folder, resultFiles.page), summary };
 }

@@ -1,7 +1,8 @@
 // The versions of the files of nightly runs. Each list has one migration for each earlier version,
 // so its length is the current version. Version 0 is that of bb935655 and 88866a64e, which wrote
-// none. The other files of this folder turn the shapes of the first into those of the second. The
-// last migration of each list but the manifest's makes room for sweeps.
+// none. The other files of this folder turn the shapes of the first into those of the second.
+// Version 2, and 3 of summaries, makes room for sweeps. Version 4 of summaries counts accepted
+// runs.
 
 import type { Migration } from '../../../base/stored-format.ts';
 import { type Fields, isRecord } from '../../../base/value-checks.ts';
@@ -44,6 +45,7 @@ export const summaryMigrations: readonly Migration[] = [
   unchanged,
   (summary) => mapField(migrateSummary(summary), 'failures', addRelease),
   (summary) => ({ sweeps: [], ...summary }),
+  unchanged,
 ];
 
 function objectsIn(list: unknown): readonly Fields[] {

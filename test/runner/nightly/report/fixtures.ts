@@ -23,7 +23,7 @@ export function passingNightly(): Summary {
   );
   const simulated = testOf({ backend: 'sim', workload: null, nemesis: null, nodes: null }, 1450);
   return {
-    format: 3,
+    format: 4,
     sweeps: [],
     shard: null,
     hasLedger: true,
