@@ -5,7 +5,7 @@
 // `name` is what the user writes, and an entry's key names the parsed value. For example, the
 // user's `shrink: 60` (seconds) becomes `shrinkMs: 60_000`. Defaults are given as parsed values.
 
-import { durationType, type InputOf, inGroup, integerType, type OptionTable } from '../base/options.ts';
+import { booleanType, durationType, type InputOf, inGroup, integerType, type OptionTable } from '../base/options.ts';
 import { runOptions } from '../controller/spec/run-options.ts';
 import { runsDirOption, storedCodeOptions } from '../runner/options.ts';
 import { historyOptions } from './check/options.ts';
@@ -24,7 +24,16 @@ export const replayOptions = {
 export type ReplayOptions = InputOf<typeof replayOptions>;
 
 export const shrinkOptions = {
-  budgetMs: { name: 'budget', type: durationType(0), description: 'the time limit for shrinking', default: 120_000 },
+  budgetMs: {
+    name: 'budget',
+    type: durationType(0),
+    description: 'the time limit for shrinking (default: 2 min, 10 in Docker)',
+  },
+  onlyHistory: {
+    name: 'onlyHistory',
+    type: booleanType,
+    description: "remove operations from a Docker run's history, instead of running it again",
+  },
   ...inGroup('Your code', storedCodeOptions),
   ...runsDirOption,
   ...historyOptions,

@@ -5,9 +5,10 @@ import { dirname, resolve } from 'node:path';
 import type { ReplayResult } from '../api/replay.ts';
 import type { RunsResult } from '../api/run.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
-import { abbreviate, formatDuration, formatList, plural } from '../base/format.ts';
+import { abbreviate, formatDuration, formatElapsed, formatList, plural } from '../base/format.ts';
 import { describeOutcomes, describeVerdicts } from '../checker/figures.ts';
 import { describeErrors, describeUnexplained } from '../checker/health/failed-requests.ts';
+import { faultTitle } from '../checker/health/faults.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { rulesOf } from '../controller/kinds.ts';
 import { groupBySignature, oftenOccursWith } from '../controller/signature.ts';
@@ -240,11 +241,36 @@ function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
   } else {
     const sizes = `from ${describeSize(result.from)}\nto ${describeSize(result.to)}, by trying ${plural(result.attempts, 'run')}`;
     notes.push(['shrunk', sizes]);
+    if (result.rate !== undefined) {
+      const { failed, times } = result.rate;
+      notes.push([
+        'rate',
+        times === 0 ? 'there was no time to measure it' : `failed ${failed} of ${plural(times, 'time')}`,
+      ]);
+    }
   }
   if (!result.isMinimal) {
     notes.push(['warning', `shrinking stopped early; a larger ${budgetFlag} may give a smaller result`]);
   }
   return notes;
+}
+
+function printRegressionTest(terminal: Terminal, { run, regressionTest }: RunShrinkResult & { run: object }): void {
+  if (regressionTest === undefined || run.kind !== 'checked') {
+    return;
+  }
+  const faults = run.faults.map((fault) => `  ${formatElapsed(fault.startTime).padStart(7)}  ${faultTitle(fault)}`);
+  const lines = [
+    '',
+    ...(faults.length === 0 ? ['It needs no fault.'] : ['Its faults:', ...faults]),
+    '',
+    `For a regression test, copy the report to ${regressionTest.path}, and paste this:`,
+    '',
+    ...regressionTest.source.split('\n'),
+  ];
+  for (const line of lines) {
+    terminal.print(line);
+  }
 }
 
 export function printShrinkResult(terminal: Terminal, result: ShrinkResult): void {
@@ -253,6 +279,7 @@ export function printShrinkResult(terminal: Terminal, result: ShrinkResult): voi
     printNotes(terminal, notes);
   } else if ('run' in result) {
     printRun(terminal, result.run, notes);
+    printRegressionTest(terminal, result);
   } else {
     terminal.printVerdict(false, headlineOf(result));
     printResults(terminal, result);

@@ -9,7 +9,8 @@ it.skipIf(!(await needsDocker()))('keeps secrets out of all that Docker runs wri
     const { folder } = await failingRun(project);
     const replayed = await project.cli(1, ['replay', folder], passwordVariable);
     expect(replayed.stdout).toContain('reproduced: 1 of 1');
-    await project.cli(1, ['shrink', folder, '--budget', '60']);
+    await project.cli(1, ['shrink', folder, '--budget', '60', '--only-history']);
+    await project.cli(0, ['inspect', folder, '--all', '--limit', '1000']);
     await failingNightlyRun(project, 60);
   }),
 );

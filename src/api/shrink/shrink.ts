@@ -1,6 +1,7 @@
-// `raft-chaos shrink`: chooses how to shrink, depending on the input. A simulated run can be
-// repeated with changes, so it is shrunk to a smaller run (run.ts). A Docker run or a history file
-// cannot be repeated, so it is shrunk by removing operations from its history (history.ts).
+// `raft-chaos shrink`: chooses how to shrink, depending on the input. A run is repeated with
+// changes, in the simulator or in Docker, and so shrunk to a smaller run. A history file cannot be
+// repeated, so it is shrunk by removing operations (history.ts). So is a run on Kubernetes, whose
+// cluster the stored run must not choose.
 
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -29,6 +30,7 @@ import { verdictLabel } from '../../report/format.ts';
 import type { AnalyzedHistory } from '../../report/input.ts';
 import { storedCodeOptions } from '../../runner/options.ts';
 import { type Context, loggerOf } from '../../runner/progress.ts';
+import { shrinkInContainers } from '../../runner/shrink/shrink-in-containers.ts';
 import { type RunShrinkResult, shrinkRun } from '../../runner/shrink/shrink-run.ts';
 import { withPool } from '../../runner/simulation-pool.ts';
 import {
@@ -51,12 +53,15 @@ import { type ShrinkOptions, shrinkOptions } from '../options.ts';
 import { type HistoryShrinkResult, shrinkHistory } from './history.ts';
 
 /**
- * `original` is the path of the input. A simulated run is shrunk to a smaller run, anything else to
- * a part of its history.
+ * `original` is the path of the input. A run is shrunk to a smaller run, and a history to a part of
+ * it.
  */
 export type ShrinkResult = { readonly original: string } & (RunShrinkResult | HistoryShrinkResult);
 
 type ShrinkValues = WithDefaults<typeof shrinkOptions>;
+
+const defaultBudgetMs = 120_000;
+const dockerBudgetMs = 600_000;
 
 /**
  * Shrinks a stored run, the report of a simulated run, or a history file. Throws a UsageError if
@@ -102,7 +107,10 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   const settings = { ...withDefaults({ ...checkerOptions, ...limitOptions }, values), ...stated };
   const commandOf = (output: string): string => checkCommandOf(output, settings);
   const own = withOwnFailures(operations, { ...request, format });
-  return shrinkHistory({ path, test: null, operations: own, check, commandOf, budgetMs: values.budgetMs }, context);
+  return shrinkHistory(
+    { path, test: null, operations: own, check, commandOf, budgetMs: values.budgetMs ?? defaultBudgetMs },
+    context,
+  );
 }
 
 async function shrinkFolder(
@@ -110,12 +118,18 @@ async function shrinkFolder(
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult | HistoryShrinkResult> {
-  const { budgetMs } = values;
+  const { budgetMs = defaultBudgetMs, onlyHistory, runsDir: runsDirectory } = values;
   const userWorkload = values.workload && (await loadWorkload(values.workload));
   const { test, results, failure } = readOriginal(folder, { workload: userWorkload?.definition });
   const workload = workloadOf(test.options, { workload: userWorkload?.definition });
   requireInvalid(folder, results);
   rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
+
+  if (test.options.backend === 'docker' && test.options.kubernetes === undefined && !onlyHistory) {
+    rejectOptions(limitOptions, values, 'a history that is not run again');
+    const request = { folder, values, budgetMs: values.budgetMs ?? dockerBudgetMs, runsDirectory };
+    return shrinkInContainers(request, context);
+  }
 
   const { operations } = readRunHistory(folder);
   if (test.options.backend === 'docker') {
@@ -158,7 +172,8 @@ async function shrinkSimulated(
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult> {
-  const { budgetMs, runsDir: runsDirectory } = values;
+  const { budgetMs = defaultBudgetMs, runsDir: runsDirectory } = values;
+  rejectOptions({ onlyHistory: shrinkOptions.onlyHistory }, values, 'a run in Docker');
   rejectOptions(limitOptions, values, 'a history that cannot be replayed');
   const code = await loadStoredCode(recorded, values, context);
   const source = stored === null ? report : dirname(report);

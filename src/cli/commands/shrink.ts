@@ -8,8 +8,8 @@ import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printShrinkResult } from '../print-results.ts';
 
 const help = `
-A simulated run loses faults, operations and nodes, as long as the same failure occurs. Any other history loses operations, as
-long as the rest prove the same anomaly. Ctrl-C keeps the smallest result so far.
+A run is repeated with fewer faults and nodes, and in the simulator with fewer operations, as long as the same failure occurs. A
+history loses operations, as long as the rest prove the same anomaly. Ctrl-C keeps the smallest result so far.
 
 Exit status: 1 if a smaller failing run or history was found, otherwise 2.`;
 

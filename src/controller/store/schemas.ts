@@ -4,7 +4,6 @@
 import * as v from 'valibot';
 import type { EntriesOf } from '../../base/stored-format.ts';
 import { validitySchema } from '../../checker/result-shape.ts';
-import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { selectionType } from '../../nemesis/sweep/selection.ts';
 import type { TargetFailure } from '../recurrence.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
@@ -33,8 +32,7 @@ const targetFailure = v.object({
   crashedAt: v.nullable(v.object({ timeNs: number, succeeded: number })),
 } satisfies EntriesOf<TargetFailure>);
 
-/** A run's `test.json`: its options and environment. */
-export const testRecordSchema = v.object({
+const testRecordFields = v.object({
   /** The version of the events in `history.jsonl`, which is never rewritten. */
   historyFormat: v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
   name: v.string(),
@@ -73,10 +71,7 @@ export const testRecordSchema = v.object({
         nodes: number,
         seconds: number,
       } satisfies EntriesOf<RunSize>),
-      options: v.pipe(
-        runSpecSchema,
-        v.check((spec) => capabilitiesOf(spec).isDeterministic),
-      ),
+      options: runSpecSchema,
       failure: targetFailure,
     }),
   ),
@@ -96,6 +91,16 @@ export const testRecordSchema = v.object({
     }),
   ),
 });
+
+/** A run's `test.json`: its options and environment. */
+export const testRecordSchema = v.pipe(
+  testRecordFields,
+  // The replay of a simulation may repeat the run before shrinking, which must start no containers.
+  v.forward(
+    v.check(({ options, shrunkFrom }) => shrunkFrom === undefined || shrunkFrom.options.backend === options.backend),
+    ['shrunkFrom', 'options'],
+  ),
+);
 
 /** The data that `report.html` embeds, so that the run can be replayed from that file alone. */
 export const embeddedRunSchema = v.object({

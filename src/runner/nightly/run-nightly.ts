@@ -31,7 +31,6 @@ import type { Ledger } from '../many/summary.ts';
 import { memoryOf } from '../many/sweeps.ts';
 import { Tally } from '../many/tally.ts';
 import type { TestCase } from '../many/test-case.ts';
-import { systemOf } from '../many/test-case.ts';
 import type { Context } from '../progress.ts';
 import { loggerOf } from '../progress.ts';
 import { requireNamedCode } from '../stored-code.ts';
@@ -52,6 +51,7 @@ import { createManifest } from './manifest.ts';
 import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
 import { Scheduler } from './scheduler.ts';
 import { withheldOptionsOf, withholdSecrets } from './secret-options.ts';
+import { NightlyShrinking } from './shrinking.ts';
 
 /**
  * Runs tests until the time budget ends, and groups their failures. Run options in `overrides`
@@ -197,9 +197,6 @@ export function openNightly({ folder, manifest: stored, records }: StoredNightly
   return { folder, manifest, file, tally, scheduler, usedMs: busyTime.totalMs() };
 }
 
-/** Shrinking one failure takes a quarter of the remaining time, within these limits. */
-const shrinkBudgetMs = { min: 2000, max: 30_000 };
-
 interface ExecutionSettings {
   readonly parallel: number | null;
   readonly maxRuns?: number;
@@ -234,25 +231,11 @@ export async function executeNightly(
   const containers = containerRuns(parallel, { ...settings, recall });
   const hasSimulations = tests.some(({ backend }) => backend === 'sim');
 
-  // Each signature of each system is shrunk once.
-  const shrink = async (test: TestCase, original: RunRecord): Promise<void> => {
-    const tried = tests
-      .filter((other) => systemOf(other) === systemOf(test))
-      .flatMap(({ name }) => tally.of(name).groups())
-      .flatMap(({ examples }) => examples.flatMap(({ shrunk = {} }) => Object.keys(shrunk)));
-    const quiet = { interrupt, emit: () => undefined };
-    let record = original;
-    for (const { id } of original.signatures.filter((signature) => !tried.includes(signature.id))) {
-      const budgetMs = Math.min(shrinkBudgetMs.max, (deadlineMs - Date.now()) / 4);
-      if (budgetMs >= shrinkBudgetMs.min && !interrupt.requested) {
-        const result = await simulations.shrink(test, record, id, budgetMs, quiet);
-        // The stored duration includes shrinking, which uses up the budget too.
-        const shrunk = { ...result.record, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 };
-        log.replace(record, shrunk);
-        record = shrunk;
-      }
-    }
-  };
+  const shrinking = new NightlyShrinking(
+    { ...settings, tests, tally, ledger, budgetMs, deadlineMs, simulations },
+    log,
+    context,
+  );
 
   const schedule = { scheduler, deadlineMs, hasSimulations, interrupt, containers, simulations };
   try {
@@ -263,8 +246,8 @@ export async function executeNightly(
         interrupt.request();
       }
       const test = tests.find(({ name }) => name === record.test);
-      if (test?.backend === 'sim' && record.valid === false && record.folder !== null) {
-        await shrink(test, record);
+      if (test !== undefined && record.valid === false && record.folder !== null) {
+        await shrinking.shrink(test, record);
       }
     }
   } finally {

@@ -2,11 +2,13 @@
 // input. shrink.ts decides which to try, and whether they still fail. Lists begin at the end of the
 // run, because a change there leaves all before it as it was.
 
+import { distinctBy } from '../../base/multimap.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import type { TimedFault } from '../../controller/fault-steps.ts';
 import { fullEnding, type PlannedOperation } from '../../controller/shrunk-run.ts';
 import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
 import { type Episode, type EpisodeStep, isRoleStep, type RoleStep } from '../../history/episode.ts';
+import { isFaultStep } from '../../nemesis/player/fault-steps.ts';
 import { settleAfter } from '../../nemesis/sources/source.ts';
 import { isModule } from '../../nemesis/spec.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
@@ -25,6 +27,36 @@ export function withEpisodes(run: PlannedRun, plannedEpisodes: readonly Episode[
 export function withOneEpisode(run: PlannedRun): readonly PlannedRun[] {
   const { plannedEpisodes: episodes } = run;
   return episodes.length > 1 ? episodes.map((episode) => withEpisodes(run, [episode])).reverse() : [];
+}
+
+const maxSingleSuspects = 3;
+
+/**
+ * Variants with only some of the episodes at the positions `suspects`: each of the first few, then
+ * all from the earliest to the latest, and then all up to the latest.
+ */
+export function withSuspects(run: PlannedRun, suspects: readonly number[]): readonly PlannedRun[] {
+  const [first, last] = [Math.min(...suspects), Math.max(...suspects)];
+  const singles = suspects.slice(0, maxSingleSuspects).map((position) => [position, position] as const);
+  const ranges = suspects.length === 0 ? [] : [...singles, [first, last] as const, [0, last] as const];
+  return distinctBy(ranges, String)
+    .map(([from, to]) => run.plannedEpisodes.slice(from, to + 1))
+    .filter(({ length }) => length < run.plannedEpisodes.length)
+    .map((episodes) => withEpisodes(run, episodes));
+}
+
+/** The steps that inject faults, or send an operator's request. */
+export function faultStepsOfRun(run: PlannedRun): readonly EpisodeStep[] {
+  return stepsOfRun(run).filter((step) => !isRoleStep(step) || isFaultStep(step.kind));
+}
+
+/** Keeps only these of the run's `faultStepsOfRun`, and all its other steps. */
+export function withFaultSteps(run: PlannedRun, kept: readonly EpisodeStep[]): PlannedRun {
+  const removed = new Set(faultStepsOfRun(run)).difference(new Set(kept));
+  return withSteps(
+    run,
+    stepsOfRun(run).filter((step) => !removed.has(step)),
+  );
 }
 
 export function stepsOfRun({ plannedEpisodes }: PlannedRun): readonly EpisodeStep[] {

@@ -21,8 +21,10 @@ import type { RunResult } from '../run-result.ts';
 import type { SimulationPool } from '../simulation-pool.ts';
 import { exitStatus } from '../status.ts';
 import { recordIn } from './record.ts';
+import type { FailureRate, RegressionTest } from './regression-test.ts';
 import { Shrinker, type ShrinkProgress } from './shrink.ts';
 import { sizeOf } from './trial.ts';
+import { simulatedTrials } from './trial-runner.ts';
 
 interface RunShrinkRequest {
   readonly spec: RunSpec;
@@ -42,7 +44,7 @@ interface RunShrinkRequest {
   readonly mismatchRemedy: string;
 }
 
-/** The result of shrinking a simulated run. `to` and `run` are null if no smaller run was found. */
+/** The result of shrinking a run. `to` and `run` are null if no smaller run was found. */
 export type RunShrinkResult = {
   /** The command's exit status. */
   readonly status: number;
@@ -53,7 +55,13 @@ export type RunShrinkResult = {
   readonly from: RunSize;
 } & (
   | { readonly to: null; readonly run: null; readonly reason: string }
-  | { readonly to: RunSize; readonly run: RunResult }
+  | {
+      readonly to: RunSize;
+      readonly run: RunResult;
+      /** Only a run in containers has these two. */
+      readonly rate?: FailureRate;
+      readonly regressionTest?: RegressionTest;
+    }
 );
 
 /**
@@ -85,7 +93,7 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   const deadlineMs = performance.now() + budgetMs;
 
   const search = {
-    pool,
+    trials: simulatedTrials(pool, original.failure),
     shouldStop: () => interrupt.requested || performance.now() > deadlineMs,
     onProgress: (progress: ShrinkProgress) => emit({ type: 'shrink', ...progress }),
   };

@@ -9,14 +9,15 @@
 // Any change shifts the timing of all later events, so a candidate may miss the failure by chance.
 // Each candidate is therefore tried with several seeds, beginning with the one that has last
 // failed.
+//
+// In containers, a trial takes up to minutes and cannot be repeated exactly. So only episodes,
+// faults and nodes are removed, beginning with all episodes but those that the finding names.
 
 import { createHash } from 'node:crypto';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
-import type { SimulationPool } from '../simulation-pool.ts';
-import { pinIn } from './pin.ts';
-import type { Recording } from './record.ts';
 import {
+  faultStepsOfRun,
   faultsOf,
   focusedRuns,
   operationsOf,
@@ -26,6 +27,7 @@ import {
   truncateRun,
   withChangedStep,
   withEpisodes,
+  withFaultSteps,
   withFaults,
   withFewerClients,
   withFewerNodes,
@@ -37,12 +39,18 @@ import {
   withOperations,
   withSampledOperations,
   withSteps,
+  withSuspects,
   withSystemOptions,
 } from './reductions.ts';
-import { type FailingTrial, runTrialIn, type Trial } from './trial.ts';
+import type { FailingTrial, Trial } from './trial.ts';
+import type { TrialRunner } from './trial-runner.ts';
 
-interface ShrinkRequest extends Recording {
-  readonly pool: SimulationPool;
+interface ShrinkRequest {
+  readonly run: PlannedRun;
+  readonly trial: FailingTrial;
+  /** The positions of the episodes that the finding names, the likeliest first. */
+  readonly suspects?: readonly number[];
+  readonly trials: TrialRunner;
   readonly shouldStop: () => boolean;
   readonly onProgress: (now: ShrinkProgress) => void;
 }
@@ -65,6 +73,8 @@ interface FailingRun {
   readonly size: RunSize;
 }
 
+type ExactTrials = NonNullable<TrialRunner['exact']>;
+
 /** Returns smaller variants of a run, in the order in which they are tried. */
 type Reduction = (run: PlannedRun) => readonly PlannedRun[];
 
@@ -83,9 +93,11 @@ function isFailing(trial: Trial | null): trial is FailingTrial {
  * How many seeds each candidate gets, as long as the fewer yield nothing. A pinned run is cheap,
  * and depends more on its timing.
  */
-const seedCounts = { steps: [1, 3], pinned: [2, 8, 32] };
+const seedCounts = { steps: [1, 3], pinned: [2, 8, 32], containers: [1, 2] };
 /** The episode in which the failure showed is tried alone with this many seeds. */
 const suspectSeeds = 12;
+/** A candidate that has failed in containers gets this many more runs to fail again. */
+const recurrenceTries = 2;
 
 export class Shrinker {
   readonly #request: ShrinkRequest;
@@ -115,16 +127,33 @@ export class Shrinker {
    * result does not depend on the number or speed of the pool's processes.
    */
   async run(): Promise<ShrinkOutcome> {
+    const { exact } = this.#request.trials;
+    await (exact === undefined ? this.#shrinkFaults() : this.#shrinkFully(exact));
+    return { smallest: this.#smallest, attempts: this.#attempts, isMinimal: !this.#request.shouldStop() };
+  }
+
+  async #shrinkFaults(): Promise<void> {
+    const { run, suspects = [] } = this.#request;
+    this.#skipConfirmation = false;
+    await this.#tryCandidates(withSuspects(run, suspects), 2);
+    const reductions = [
+      () => this.#reduceList((each) => each.plannedEpisodes, withEpisodes, 1),
+      () => this.#reduceList(faultStepsOfRun, withFaultSteps),
+      () => this.#reduceOnce((each) => withFewerNodes(each, this.#request.trials.minNodes)),
+    ];
+    await this.#reduceFully(reductions, seedCounts.containers);
+  }
+
+  async #shrinkFully(exact: ExactTrials): Promise<void> {
     if (this.#smallest.run.plannedOperations === undefined) {
       await this.#shrinkEpisodes();
     }
-    if (await this.#pin()) {
+    if (await this.#pin(exact)) {
       await this.#reduceFully(this.#pinnedReductions, seedCounts.pinned);
     } else {
       const reduceSteps = () => this.#reduceList(stepsOfRun, withSteps);
       await this.#reduceFully([reduceSteps, ...this.#stepReductions], seedCounts.pinned);
     }
-    return { smallest: this.#smallest, attempts: this.#attempts, isMinimal: !this.#request.shouldStop() };
   }
 
   async #shrinkEpisodes(): Promise<void> {
@@ -143,7 +172,7 @@ export class Shrinker {
 
   readonly #stepReductions: readonly (() => Promise<unknown>)[] = [
     () => this.#reduceList((run) => run.plannedEpisodes, withEpisodes),
-    () => this.#reduceOnce((run) => withFewerNodes(run, this.#request.pool.code.system.definition.minNodes ?? 1)),
+    () => this.#reduceOnce((run) => withFewerNodes(run, this.#request.trials.minNodes)),
     () => this.#reduceInOnePass((run) => withChangedStep(run, () => [[]])),
     () => this.#reduceInOnePass((run) => withChangedStep(run, simplerSteps)),
   ];
@@ -161,11 +190,11 @@ export class Shrinker {
   ];
 
   /** Resolves to whether the smallest run is pinned now. */
-  async #pin(): Promise<boolean> {
-    const { pool, failure, shouldStop } = this.#request;
+  async #pin(exact: ExactTrials): Promise<boolean> {
+    const { shouldStop } = this.#request;
     const { run: options } = this.#smallest;
     if (options.plannedOperations === undefined && !shouldStop()) {
-      const { run, suspectTimesNs } = await pinIn(pool, { options, failure });
+      const { run, suspectTimesNs } = await exact.pin(options);
       // A program may be so slow to simulate that there is no time for a blind search.
       const candidates = [...focusedRuns(run, suspectTimesNs), run];
       await this.#reduceAndConfirm(() => this.#tryCandidates(candidates, suspectSeeds));
@@ -224,7 +253,7 @@ export class Shrinker {
 
   /** Switches to the simpler options that the system suggests, as long as the run still fails. */
   async #simplifySettings(): Promise<void> {
-    const { tuning } = this.#request.pool.code.system.definition;
+    const tuning = this.#request.trials.exact?.tuning;
     for (const changes of tuning?.simplify?.(this.#smallest.run.system.options) ?? []) {
       await this.#reduceOnce((run) => changes.map((change) => withSystemOptions(run, change)));
     }
@@ -235,7 +264,7 @@ export class Shrinker {
    * fails.
    */
   async #truncateAtFailure(run: PlannedRun, failing: FailingTrial): Promise<FailingRun> {
-    const truncated = truncateRun(run, failing);
+    const truncated = this.#request.trials.exact ? truncateRun(run, failing) : run;
     const trial = truncated === run ? null : await this.#runTrial(truncated);
     return isFailing(trial) ? { run: truncated, size: trial.size } : { run, size: failing.size };
   }
@@ -244,6 +273,7 @@ export class Shrinker {
   async #reduceList<T>(
     listOf: (run: PlannedRun) => readonly T[],
     withList: (run: PlannedRun, list: readonly T[]) => PlannedRun,
+    minLength = 0,
   ): Promise<void> {
     const length = (): number => listOf(this.#smallest.run).length;
     let chunkSize = length();
@@ -251,7 +281,8 @@ export class Shrinker {
       const withoutOneChunk: Reduction = (run) => {
         const list = listOf(run);
         const offsets = Array.from({ length: Math.ceil(list.length / chunkSize) }, (_, index) => index * chunkSize);
-        return offsets.map((offset) => withList(run, list.toSpliced(offset, chunkSize)));
+        const lists = offsets.map((offset) => list.toSpliced(offset, chunkSize));
+        return lists.filter((rest) => rest.length >= minLength).map((rest) => withList(run, rest));
       };
       await this.#reduceRepeatedly(withoutOneChunk);
       // The list may by now be shorter than half a chunk.
@@ -325,7 +356,7 @@ export class Shrinker {
         }
         const run = { ...unseeded, seed };
         const trial = await this.#runTrial(run);
-        if (isFailing(trial)) {
+        if (isFailing(trial) && (await this.#failsAgain(run))) {
           failing[index] = { run, trial, index };
         } else {
           this.#passedRuns.add(key);
@@ -334,7 +365,7 @@ export class Shrinker {
     };
 
     // Candidates start in order and all finish, so the lowest failing index is always the same.
-    await Promise.all(Array.from({ length: this.#request.pool.size }, runWorker));
+    await Promise.all(Array.from({ length: this.#request.trials.size }, runWorker));
     return failing.find((found) => found !== undefined) ?? null;
   }
 
@@ -343,9 +374,17 @@ export class Shrinker {
    * more nodes.
    */
   async #runTrial(run: PlannedRun): Promise<Trial | null> {
-    const { failure, pool } = this.#request;
     this.#attempts++;
-    return runTrialIn(pool, { options: run, failure, skipConfirmation: this.#skipConfirmation }).catch(() => null);
+    return this.#request.trials.run(run, this.#skipConfirmation).catch(() => null);
+  }
+
+  /** A candidate that seldom fails would be a poor result, and hard to reduce further. */
+  async #failsAgain(run: PlannedRun): Promise<boolean> {
+    let hasFailed = this.#request.trials.exact !== undefined;
+    for (let tries = 0; tries < recurrenceTries && !hasFailed; tries++) {
+      hasFailed = isFailing(await this.#runTrial(run));
+    }
+    return hasFailed;
   }
 }
 

@@ -16,6 +16,7 @@ import { loadRequest } from '../../../src/runner/run-seed.ts';
 import record, { type Recording } from '../../../src/runner/shrink/record.ts';
 import { stepsOfRun } from '../../../src/runner/shrink/reductions.ts';
 import { Shrinker, type ShrinkProgress } from '../../../src/runner/shrink/shrink.ts';
+import { simulatedTrials } from '../../../src/runner/shrink/trial-runner.ts';
 import { withPool } from '../../../src/runner/simulation-pool.ts';
 import { requestOf, specOf } from '../../support/spec.ts';
 
@@ -73,7 +74,17 @@ function shrinkUntil(code: RunRequest, original: Recording, isSmall: (size: RunS
   const onProgress = ({ size }: ShrinkProgress) => {
     isDone = isSmall(size);
   };
-  return withPool(code, (pool) => new Shrinker({ ...original, pool, onProgress, shouldStop: () => isDone }).run(), 1);
+  return withPool(
+    code,
+    (pool) =>
+      new Shrinker({
+        ...original,
+        trials: simulatedTrials(pool, original.failure),
+        onProgress,
+        shouldStop: () => isDone,
+      }).run(),
+    1,
+  );
 }
 
 /** Searches the seeds, so that a change of timing needs no change of the test. */

@@ -20,6 +20,7 @@ import {
 } from '../../../src/runner/shrink/reductions.ts';
 import { Shrinker } from '../../../src/runner/shrink/shrink.ts';
 import type { FailingTrial } from '../../../src/runner/shrink/trial.ts';
+import { simulatedTrials } from '../../../src/runner/shrink/trial-runner.ts';
 import { withPool } from '../../../src/runner/simulation-pool.ts';
 import { requestOf, specOf } from '../../support/spec.ts';
 
@@ -160,7 +161,11 @@ describe('shrinking', { tags: 'slow' }, () => {
     }
     const request = { ...original, shouldStop: () => false, onProgress: () => {} };
     const shrinkWith = (threads: number) =>
-      withPool(requestOf({ backend: 'sim' }), (pool) => new Shrinker({ ...request, pool }).run(), threads);
+      withPool(
+        requestOf({ backend: 'sim' }),
+        (pool) => new Shrinker({ ...request, trials: simulatedTrials(pool, request.failure) }).run(),
+        threads,
+      );
     const { smallest, isMinimal } = await shrinkWith(4);
     expect(isMinimal).toBe(true);
     expect(smallest.size).toMatchObject({ faults: 1, nodes: 3 });

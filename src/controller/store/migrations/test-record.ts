@@ -21,6 +21,8 @@ export const testMigrations: readonly Migration[] = [
     options: withoutCrashPoints(options),
     ...(isRecord(shrunkFrom) && { shrunkFrom: { ...shrunkFrom, options: withoutCrashPoints(shrunkFrom['options']) } }),
   }),
+  // In version 4, a run in Docker may have `shrunkFrom`.
+  (test) => test,
 ];
 
 const maxCrashPoints = 1000;
