@@ -48,7 +48,7 @@ describe.skipIf(chromiumPath === false)('the page of a planted bug', () => {
       if (JSON.parse(stored('history.jsonl').split('\n')[operations[0]]!).process !== 'nemesis') {
         const number = new RegExp(`#${operations[0]}\\b`);
         expect(await finding.locator('.operation').innerText()).toMatch(number);
-        expect(await page.locator('#operations [aria-current="true"]').textContent()).toMatch(number);
+        expect(await page.locator('#operations [aria-current="true"]').innerText()).toMatch(number);
       }
       for (const cause of await finding.locator('.cause b').allTextContents()) {
         expect(stored('summary.md')).toContain(`**Cause**: ${escapeMarkdown(cause).slice(0, 200)}`);
