@@ -4,8 +4,10 @@ import { spawnSync } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { readResults, readTestRecord } from '../../../src/controller/store/run-folder.ts';
 import { run, withDirectory, writeFiles } from '../../cli/command-line.ts';
 import { needsDocker } from '../../support/needs.ts';
+import { readRecords } from '../many/records.ts';
 
 /** A set in a file, which survives all but a power cut unless it is synced. */
 const serverOf = (sync: string) => `import { appendFileSync, fsyncSync, openSync, readFileSync } from 'node:fs';
@@ -50,5 +52,20 @@ it.skipIf(!(await needsDocker()))('shrinks a run in Docker to its fault, with a 
     expect(test()).toMatchObject({ status: 1, stdout: expect.stringContaining('reproduced: ') });
     writeFiles(directory, { 'server.mjs': serverOf('fsyncSync(file);') });
     expect(test()).toMatchObject({ status: 0 });
+  }),
+);
+
+it.skipIf(!(await needsDocker()))('a night with time to spare shrinks its new failure in Docker', () =>
+  withDirectory(async (directory) => {
+    writeFiles(directory, { 'server.mjs': serverOf(''), 'system.mjs': system });
+    const test = '--system ./system.mjs --backend docker --nemesis pause,kill,power --final-restart none';
+    const night = `nightly ${test} --seed 1 --seeds 1 --time-limit 12 --keep-going --budget 30m --nightly-dir out --json`;
+    const { status, stdout, stderr } = await run(night.split(' '), {}, directory);
+    expect(status, stderr).toBe(1);
+
+    const folder = join(directory, 'out', JSON.parse(stdout).id);
+    const small = join(folder, Object.values(readRecords(folder)[0]!.shrunk!)[0]!);
+    expect(readResults(small)).toMatchObject({ valid: false, faults: [{ nemesis: 'power' }] });
+    expect(readTestRecord(small).shrunkFrom?.size.faults).toBeGreaterThan(1);
   }),
 );

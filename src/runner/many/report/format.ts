@@ -88,7 +88,7 @@ export function isPassedShard({ valid, shard }: Summary): boolean {
   return valid === true && shard !== null;
 }
 
-export function dateOf({ startedAt }: NightlyRef): string {
+function dateOf({ startedAt }: NightlyRef): string {
   return startedAt.slice(0, 10);
 }
 
