@@ -59,7 +59,11 @@ it('all outputs of a run have the figures of its history, and every partition th
     const results = JSON.parse(read('results.json')) as Results;
     const title = `${format(lost.length)} of ${format(acks.length)} acknowledged writes were lost`;
     expect(results.stats).toMatchObject(stats);
-    expect(results.findings).toMatchObject([{ title, count: lost.length, operations: lost.map(({ index }) => index) }]);
+    expect(results.findings[0]).toMatchObject({
+      title,
+      count: lost.length,
+      operations: lost.map(({ index }) => index),
+    });
 
     const report = read('report.html');
     const terminal = stdout.replace(/\s+/g, ' ');

@@ -59,7 +59,7 @@ describe('a history that cannot be replayed', () => {
         path,
         JSON.stringify({ ...test, options: { ...test.options, backend: 'docker', latencyUs: null } }),
       );
-      const { status, stdout, stderr } = await runInProcess(['shrink', folder]);
+      const { status, stdout, stderr } = await runInProcess(['shrink', folder, '--only-history']);
       expect(status, stdout + stderr).toBe(1);
       expect(existsSync(join(folder, 'smallest', 'report.html'))).toBe(true);
       const small = await recheck(stdout);
