@@ -80,6 +80,15 @@ it.each(samplesOf('swept'))('%s keeps what its sweep has seen', (sample) =>
   }),
 );
 
+it.each(samplesOf('shrunk'))('%s keeps the smaller run of its failure in Docker', (sample) =>
+  withCopy(sample, async (copy) => {
+    const [id = ''] = globSync('2*', { cwd: copy });
+    const [record] = readNightly(join(copy, id)).records;
+    expect(Object.values(record?.shrunk ?? {})).toEqual([expect.stringMatching(/^runs\//)]);
+    expect([readSummary(join(copy, id)).failures.length, readLedger(copy).failures.length]).toEqual([1, 1]);
+  }),
+);
+
 it.each(samplesOf('shard-1').map((path) => dirname(path)))('the shards of %s merge', (sample) =>
   withCopy(sample, async (copy) => {
     const { summary } = merge(join(copy, 'merged'), join(copy, 'shard-1'), join(copy, 'shard-2'));
