@@ -1,19 +1,13 @@
-/** The control that had the keyboard's focus: its position among those in an element with an id. */
-interface Focus {
-  readonly within: string;
-  readonly position: number;
-  /** The address of a link, which may have moved in a list. */
-  readonly href: string | null;
-}
-
 const controls = 'a[href], button, input, select, summary, [tabindex]';
 
 /**
  * Reloads the page at this interval, if it has the checkbox `refresh`. A selection survives because
- * it is in the URL, and the keyboard's focus because it is in the state of the browser's history.
+ * it is in the URL, and the keyboard's focus because it is in the window's name. A sandboxed page
+ * has no storage, and loses its history's state.
  */
 export function enableRefresh(intervalMs: number): void {
-  restoreFocus(history.state?.focus);
+  restoreFocus(new URLSearchParams(window.name));
+  window.name = '';
   const toggle = document.getElementById('refresh');
   if (!(toggle instanceof HTMLInputElement)) {
     return;
@@ -31,7 +25,7 @@ export function enableRefresh(intervalMs: number): void {
       // Stop the timer, because loading a large history is slow, and the next reload would cancel
       // it.
       clearInterval(timer);
-      history.replaceState({ focus: currentFocus() }, '');
+      window.name = currentFocus().toString();
       location.reload();
     }
     wasUsed = false;
@@ -42,20 +36,25 @@ function controlsWithin(id: string): HTMLElement[] {
   return [...(document.getElementById(id) ?? document).querySelectorAll<HTMLElement>(controls)];
 }
 
-function currentFocus(): Focus | undefined {
+/**
+ * Describes the focused control by its `position` among those `within` an element with an id. A
+ * link also has its `href`, because it may move in a list.
+ */
+function currentFocus(): URLSearchParams {
   const focused = document.activeElement;
   if (!(focused instanceof HTMLElement) || !focused.matches(controls)) {
-    return undefined;
+    return new URLSearchParams();
   }
   const within = focused.parentElement?.closest('[id]')?.id ?? '';
-  return { within, position: controlsWithin(within).indexOf(focused), href: focused.getAttribute('href') };
+  const position = String(controlsWithin(within).indexOf(focused));
+  return new URLSearchParams({ within, position, href: focused.getAttribute('href') ?? '' });
 }
 
-function restoreFocus(focus: Focus | undefined): void {
-  if (focus !== undefined) {
-    const { within, position, href } = focus;
+function restoreFocus(focus: URLSearchParams): void {
+  const within = focus.get('within');
+  if (within !== null) {
     const all = controlsWithin(within);
-    const link = all.find((control) => href !== null && control.getAttribute('href') === href);
-    (link ?? all[position])?.focus({ preventScroll: true });
+    const link = all.find((control) => control.getAttribute('href') === focus.get('href'));
+    (link ?? all[Number(focus.get('position'))])?.focus({ preventScroll: true });
   }
 }
