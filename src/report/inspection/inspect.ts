@@ -77,7 +77,7 @@ export function answer(run: InspectedRun, question: Question): Answer {
   const { context, operations } = historyEntriesFor(run, question);
   const { entries: lines, folded } = key === undefined ? logEntriesFor(run, question) : { entries: [], folded: 0 };
 
-  // What was asked for gets at least half of the room. The context nearest to the end goes first.
+  // The answer gets at least half of the room. The context nearest to the end goes first.
   const byRank = (entries: readonly Entry[]) => entries.filter(isWanted).sort((a, b) => rankOf(a) - rankOf(b));
   const asked = alternate(byRank(lines), byRank(operations));
   const distance = ({ time }: Entry) => (Number.isFinite(period.to) ? period.to - (time ?? 0) : (time ?? 0));

@@ -11,7 +11,7 @@ export interface FailureRate {
 }
 
 export interface RegressionTest {
-  /** Where the test expects a copy of the shrunk run's report, which has its episodes. */
+  /** The path at which the test expects a copy of the shrunk run's report, with its episodes. */
   readonly path: string;
   readonly source: string;
 }
