@@ -1,5 +1,5 @@
 name: Weekly
-# The slow tests at their usual scale, in one job of about 90 minutes. slow-tests.yml takes far more.
+# The slow tests at their usual scale, in one job of about 100 minutes. slow-tests.yml takes far more.
 on:
   schedule:
     - cron: "43 2 * * 0"

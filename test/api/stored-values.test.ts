@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 // Forges the fields of stored files, one at a time. The project's modules create the file `ran` if
 // they receive forged text, and so does a forged command or module if it is executed.
@@ -224,7 +224,7 @@ it('so does the forged report of a shrunk run', () => {
   return fuzz(run, /\.label$|target\.options/, (forged) => replay(storeReport(forged)));
 });
 
-it('so does a forged history, even with a matching hash', { tags: 'slow' }, () => {
+it('so does a forged history, even with a matching hash', () => {
   const lines = readFileSync(join(original, 'history.jsonl'), 'utf8').trim().split('\n');
   const history = lines
     .map((line) => JSON.parse(line))

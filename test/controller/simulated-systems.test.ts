@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -211,7 +211,7 @@ it('reports the findings of a system observer', async () => {
 
 const lastWriterWins = join(root, 'test/support/last-writer-wins.ts');
 
-it.runIf(needsPostgres())('simulates a module that imports the harness by its path', { tags: 'slow' }, async () => {
+it.runIf(needsPostgres())('simulates a module that imports the harness by its path', async () => {
   const module = `import { defineSystem, postgres } from ${JSON.stringify(join(root, 'dist/index.js'))};
     export default defineSystem({
       name: 'ids', program: './server.cjs', port: 80, nodes: 1, dependencies: { db: postgres() },
@@ -225,7 +225,7 @@ it.runIf(needsPostgres())('simulates a module that imports the harness by its pa
   });
 });
 
-it('reports the messages between services that preceded an anomaly', { tags: 'slow' }, async () => {
+it('reports the messages between services that preceded an anomaly', async () => {
   await withDirectory(async (directory) => {
     const args = ['--backend', 'sim', '--seed', '1', '--time-limit', '5', '--nemesis', 'partition:every=2:for=1.5'];
     const result = await run(['run', '--system', gossip, ...args, '--runs-dir', directory]);
@@ -235,9 +235,7 @@ it('reports the messages between services that preceded an anomaly', { tags: 'sl
   });
 });
 
-it('a swarm finds the bug in a naive store and shrinks it, and its run is replayed exactly', {
-  tags: 'slow',
-}, async () => {
+it('a swarm finds the bug in a naive store and shrinks it, and its run is replayed exactly', async () => {
   await withDirectory(async (directory) => {
     const args = ['--system', lastWriterWins, '--runs-dir', join(directory, 'runs'), '--json'];
     const swarm = await run([

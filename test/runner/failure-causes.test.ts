@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 // Disk faults must reach a system's own files, and a failure must show what led to it.
 

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { describe } from 'vitest';
 import { needsDocker } from '../support/needs.ts';

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

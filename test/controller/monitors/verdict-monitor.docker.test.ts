@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { expect, it } from 'vitest';
 import { readTestRecord, specToRepeat } from '../../../src/controller/store/run-folder.ts';

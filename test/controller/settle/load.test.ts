@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,30 +33,30 @@ describe('a program with raftLibrary', () => {
     expect(stderr).toContain('allowUnauthenticated: true');
   });
 
-  it('takes no snapshots if it has disabled them', { tags: 'slow' }, async () => {
+  it('takes no snapshots if it has disabled them', async () => {
     const { file } = await expectVerdict(run('no-compaction'), true);
     expect(file('nodes/n1/trace.jsonl')).not.toContain('"event":"snapshot"');
   });
 
-  it('takes none early without a state machine', { tags: 'slow' }, async () => {
+  it('takes none early without a state machine', async () => {
     const { file } = await expectVerdict(run('no-state-machine', 'raftLibrary: { digest: false }'), true);
     expect(file('nodes/n1/trace.jsonl')).not.toContain('"event":"snapshot"');
   });
 
-  it("has its leader's own reads checked", { tags: 'slow' }, async () => {
+  it("has its leader's own reads checked", async () => {
     const args = '--nemesis partition:every=2:for=1 --nemesis membership:every=2:for=1 --time-limit 8';
     const { file } = await expectVerdict(run('reading', undefined, args), true);
     const traces = ['n1', 'n2', 'n3'].map((node) => file(`nodes/${node}/trace.jsonl`));
     expect(traces.join('')).toMatch(/"event":"read","id":\d+,"index":\d+,"lease":false/);
   });
 
-  it.each(['transfer', 'membership'])('gets the fault %s', { tags: 'slow' }, async (nemesis) => {
+  it.each(['transfer', 'membership'])('gets the fault %s', async (nemesis) => {
     const args = `--nemesis ${nemesis}:every=2:for=1 --time-limit 5`;
     const { json } = await expectVerdict(run('plain', undefined, args), true);
     expect(json.faults).toContainEqual(expect.objectContaining({ nemesis, effective: true }));
   });
 
-  it('is not kept alive by the probe', { tags: 'slow' }, async () => {
+  it('is not kept alive by the probe', async () => {
     const args = '--nemesis kill:signal=term:target=all:every=2:for=1 --time-limit 5';
     const { file } = await expectVerdict(run('plain', undefined, args), true);
     expect(file('nodes/n1/stdout.log')).toContain('exiting');
@@ -75,7 +75,7 @@ describe('snapshots that differ only in their bytes', () => {
     ['are not compared without a digest', '{ digest: false }', undefined],
     ['agree by the own status', "{ digest: false }, status: async () => ({ applied: { index: 0, digest: '' } })", true],
     ['are undecided if the digest returns nothing', '{ digest: () => {} }, convergenceMs: 1000', 'unknown'],
-  ])('%s', { tags: 'slow' }, async (_, setting, valid) => {
+  ])('%s', async (_, setting, valid) => {
     const { json } = await run('signed-snapshots', `raftLibrary: ${setting}`);
     expect(json.checkers['replicas']?.valid).toBe(valid);
   });

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
@@ -22,14 +22,13 @@ const flagsOf = (folder: string) => [
   ...['--system', join(folder, 'system.ts')],
 ];
 
-it('the same seeds give the same groups of failures through --seeds and nightly', { tags: 'slow' }, () =>
+it('the same seeds give the same groups of failures through --seeds and nightly', () =>
   withService({ 'server.cjs': unreliable, 'system.ts': moduleOf() }, async (_, folder) => {
     const { nightly, seeds } = await findingsOfBoth(flagsOf(folder), 12, '5m');
     expect(nightly.groups.length).toBeGreaterThan(1);
     expect(nightly.counts?.valid).toBeGreaterThan(0);
     expect(seeds).toEqual(nightly);
-  }),
-);
+  }));
 
 describe.each([
   { command: 'run', flag: '--runs-dir', parent: 'out/seeds' },

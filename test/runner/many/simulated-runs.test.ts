@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../../src/base/interrupt.ts';

@@ -78,7 +78,7 @@ const foldersIn = (directory: string): string[] =>
     .filter((name) => /^\d/.test(name))
     .map((name) => join(directory, name));
 
-describe('after damage to its files', { tags: 'integration' }, () => {
+describe('after damage to its files', { tags: 'slow' }, () => {
   it.each([
     ['finished', {}],
     ['unfinished', { maxRuns: 2 }],
@@ -159,7 +159,7 @@ async function killedAt(limit: number, directory: string, command: () => unknown
   return count >= limit;
 }
 
-describe('after the writer is killed at any of its file operations', { tags: 'integration' }, () => {
+describe('after the writer is killed at any of its file operations', { tags: 'slow' }, () => {
   /** Returns the statuses of `next`, in the cases in which a file knew the failure after the kill. */
   async function statusesAfterKills(
     template: string,

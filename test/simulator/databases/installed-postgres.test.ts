@@ -36,7 +36,7 @@ it.each([
 describe.skipIf(!needsPostgres())('an installed server', () => {
   const server = 'installed';
 
-  it('lets transactions overlap, deterministically and in virtual time', { tags: 'integration' }, async () => {
+  it('lets transactions overlap, deterministically and in virtual time', { tags: 'slow' }, async () => {
     const lines = await runWithPostgres(programAt('overlaps.mjs'), { server });
     expect(lines).toEqual([
       'different rows: ["ok 0","ok 0"]',
@@ -59,7 +59,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     }
   });
 
-  it('differs from an ordinary server in at most 2 of 39 hard probes', { tags: 'integration' }, async () => {
+  it('differs from an ordinary server in at most 2 of 39 hard probes', { tags: 'slow' }, async () => {
     const expected = readFileSync(programAt('probes.txt'), 'utf8').trim().split('\n');
     const lines = await runWithPostgres(programAt('probes.mjs'), { server, timeMs: 120_000 });
     expect(lines).toHaveLength(39);
@@ -70,12 +70,12 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
   it.each([
     [{ sql: 'create tabel' }, 'bad-system', 'syntax error at or near "tabel"'],
     [{ settings: { work_mem: 'much' } }, 'not-simulated', 'invalid value for parameter "work_mem"'],
-  ])('reports an error for %j', { tags: 'integration' }, async (options, code, text) => {
+  ])('reports an error for %j', { tags: 'slow' }, async (options, code, text) => {
     const run = runWithPostgres(programAt('writer.mjs'), { server, ...options });
     await expect(run).rejects.toMatchObject({ name: 'UsageError', code, message: expect.stringContaining(text) });
   });
 
-  it('finds the lost updates in the example, and none with FOR UPDATE', { tags: 'integration' }, async () => {
+  it('finds the lost updates in the example, and none with FOR UPDATE', { tags: 'slow' }, async () => {
     const system = await loadSystem(join(import.meta.dirname, '../../../examples/services/counts/system.ts'));
     const run = (read: string) => {
       const load = { timeLimitMs: 3000, rate: 60, latencyUs: { link: [5000, 10_000] } } as const;
@@ -88,7 +88,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     expect((await run('for-update')).historySha256).toBe(locked.historySha256);
   });
 
-  it('is the default, is named in the verdict, and is required by replay and shrink', { tags: 'integration' }, () => {
+  it('is the default, is named in the verdict, and is required by replay and shrink', { tags: 'slow' }, () => {
     const withDb = (options: string) => ({ 'system.ts': moduleOf(`dependencies: { db: postgres(${options}) }`) });
     const sameIds = "require('node:http').createServer((_, response) => response.end('1')).listen(80);";
     return withService({ ...withDb(''), 'server.cjs': sameIds }, async (args, folder) => {
@@ -104,7 +104,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     });
   });
 
-  it.each(['SIGINT', 'SIGKILL'] as const)('leaves nothing behind after %s', { tags: 'integration' }, async (signal) => {
+  it.each(['SIGINT', 'SIGKILL'] as const)('leaves nothing behind after %s', { tags: 'slow' }, async (signal) => {
     const child = spawn(process.execPath, [programAt('stopped-backend.mjs')], { detached: true });
     const [directory] = (await once(createInterface(child.stdout), 'line')) as [string];
     const processes = (): string => spawnSync('pgrep', ['-f', directory], { encoding: 'utf8' }).stdout;

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

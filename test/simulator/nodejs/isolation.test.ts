@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -146,7 +146,7 @@ it('shows both copies of the module the same variables, and stores them for repl
   });
 });
 
-it('gives the same history in any time zone and locale', { tags: 'slow' }, () => {
+it('gives the same history in any time zone and locale', () => {
   const values = `const { performance, monitorEventLoopDelay } = require('perf_hooks'), vm = require('vm');
     const delay = monitorEventLoopDelay({ resolution: 1 }); delay.enable();
     const extra = () => [new Date(), new Date().toLocaleString(), 1234.5.toLocaleString('xx'), 'ä'.localeCompare('z'),

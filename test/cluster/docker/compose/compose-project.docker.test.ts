@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -156,7 +156,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', (
     await expect(findServices(docker, name, service)).rejects.toThrow(message);
   });
 
-  describe('conform to the port', { tags: 'slow' }, () => {
+  describe('conform to the port', () => {
     clusterConformance('A compose project', () => ({
       isAttached: true,
       cluster: attached(newRunId()),
@@ -167,7 +167,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', (
     }));
   });
 
-  it('report connections to other machines', { tags: 'slow' }, async () => {
+  it('report connections to other machines', async () => {
     const cluster = attached(newRunId(), ['db1', 'db2', 'db3']);
     await cluster.start();
     const outsideConnections = async () =>
@@ -182,7 +182,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', (
     }
   });
 
-  it('have a single agent each, despite simultaneous requests', { tags: 'slow' }, async () => {
+  it('have a single agent each, despite simultaneous requests', async () => {
     const runId = newRunId();
     const labels = clusterLabels(runId, runId);
     const { agent } = await podImages(docker, { system, environment: process.env, log });
@@ -212,7 +212,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', (
     await restoreServices(docker, runId, []);
   });
 
-  it('keep their restart policy after a run', { tags: 'slow' }, async () => {
+  it('keep their restart policy after a run', async () => {
     const cluster = attached(newRunId());
     await cluster.start();
     await cluster.pause('db1', 'freezer');

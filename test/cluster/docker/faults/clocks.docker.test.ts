@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
