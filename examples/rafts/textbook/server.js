@@ -8,10 +8,14 @@ import { Raft } from './raft.js';
 const { NODE_NAME: self, NODES, PORT, TRACES } = process.env;
 const folder = '/data';
 const peerPort = 7000;
-/** TCP can take long to recover from a partition, so a silent peer gets a new connection. */
+/**
+ * TCP can take long to recover from a partition, so a peer that hears nothing gets a new
+ * connection.
+ */
 const maxSilenceMs = 3000;
 
 const links = new Map();
+const receivedMs = new Map();
 const trace = TRACES === 'yes' ? openTrace() : undefined;
 const raft = new Raft({ self, nodes: NODES.split(','), send, folder, trace });
 net.createServer(servePeer).listen(peerPort);
@@ -30,7 +34,9 @@ function send(to, message) {
     link = { socket, heardMs: Date.now() };
     links.set(to, link);
   }
-  link.socket.write(`${JSON.stringify([self, message])}\n`);
+  // Each direction has its own connection, so a message from the peer says nothing about ours.
+  const hearsPeer = Date.now() - receivedMs.get(to) <= maxSilenceMs;
+  link.socket.write(`${JSON.stringify([self, message, hearsPeer])}\n`);
 }
 
 function servePeer(socket) {
@@ -39,8 +45,9 @@ function servePeer(socket) {
     const lines = (partialLine + chunk).split('\n');
     partialLine = lines.pop();
     for (const line of lines) {
-      const [from, message] = JSON.parse(line);
-      if (links.has(from)) {
+      const [from, message, isHeard] = JSON.parse(line);
+      receivedMs.set(from, Date.now());
+      if (isHeard && links.has(from)) {
         links.get(from).heardMs = Date.now();
       }
       raft.receive(from, message);
