@@ -21,16 +21,17 @@ import { etcdCases, etcdProblems, etcdRecord } from './etcd/cases.mjs';
 import { controlCases, libraryCases, libraryProblems, libraryRecords } from './libraries/cases.mjs';
 import { matchNightly } from './match.mjs';
 import { loadResult, storeResult } from './results.mjs';
-import { sealedCases, sealedRecord } from './sealed/cases.mjs';
+import { sealedRecord } from './sealed/rows.mjs';
+import { thirdRecord } from './third/rows.mjs';
 import { unseenCases, unseenRecord } from './unseen/cases.mjs';
 
-const cases = [...etcdCases, ...libraryCases, ...controlCases, ...unseenCases, ...sealedCases].map((testCase) => ({
+const cases = [...etcdCases, ...libraryCases, ...controlCases, ...unseenCases, ...sealedRecord.cases, ...thirdRecord.cases].map((testCase) => ({
   ...testCase,
   backend: 'docker',
   seeds: [1],
 }));
 
-export const records = [unseenRecord, sealedRecord, ...libraryRecords, etcdRecord];
+export const records = [unseenRecord, sealedRecord, thirdRecord, ...libraryRecords, etcdRecord];
 
 export default { cases, run, finish };
 

@@ -1,41 +1,14 @@
-// The twelve bugs of the second blind test. Somebody who did not know the search chose them, and
-// wrote their signatures in words, in bugs.json.gz.
-//
-// A version's bugs stay sealed until its nightly run has begun. Then each gets a row here:
-//
-//   ticket   its key in the sealed file
-//   find     its signature as a function of a failed run (see `loadRun`); returns the evidence
-//   miss     why the nightly run missed it
+// The twelve bugs of the second blind test.
+import { blindTest } from '../blind-test.mjs';
+import { findStart, hasDiverged, isInconsistent, panicOf, startLine } from '../signatures.mjs';
 import { shortCatchUp } from '../unseen/signatures.mjs';
 
-/** `options` has what is given besides the version. */
-export const versions = [
+const versions = [
   { system: 'etcd', version: '3.5.6' },
   { system: 'nats', version: '2.10.16' },
   // Otherwise reads are stale, as documented, and that ends every run at once.
   { system: 'zookeeper', version: '3.6.2', options: ['before=write'] },
 ];
-
-/** The first line that a server logs when it starts. */
-const startLine = /"starting an etcd server"|Starting nats-server|Reading configuration from: \/etc\/zoo\.cfg/;
-
-/** Returns the first text that `describe` gives for the log of one start of a node. */
-function findStart({ nodes, logOf }, describe) {
-  const startsOf = (node) => logOf(node).split(startLine);
-  return nodes.flatMap((node) => startsOf(node).map((log) => describe(log, node))).find(Boolean);
-}
-
-/** Whether the replicas differ, or clients saw a write disappear. */
-const isInconsistent = ({ checkers }) =>
-  ['replicas', 'linearizability'].some((name) => checkers[name]?.valid === false);
-
-/** Returns the message and the stack of the goroutine that panicked, or an empty string. */
-const panicOf = (log) => /^panic: .*?\[running\]:\n(?:[^\n]+\n)+/ms.exec(log)?.[0] ?? '';
-
-/** Whether NATS lost an acknowledged message, reused a sequence number, or has replicas that differ. */
-const hasDiverged = ({ anomalies, checkers }) =>
-  checkers.replicas?.valid === false ||
-  anomalies.some(({ kind }) => ['lost', 'inconsistent-offsets', 'nonmonotonic-send', 'wrong-ack'].includes(kind));
 
 /** Returns the signature of a divergence after a catch-up of NATS that ended with `error`. */
 const divergesAfter = (error) => (run) => {
@@ -43,7 +16,7 @@ const divergesAfter = (error) => (run) => {
   return hasDiverged(run) && findStart(run, (log, node) => reset.test(log) && `${node} logged "${error}", and reset`);
 };
 
-export const rows = [
+const rows = [
   {
     ticket: 'etcd-io/etcd#14891',
     find: (run) =>
@@ -160,3 +133,5 @@ export const rows = [
     miss: 'Not reached. All 992 syncs by snapshot got as far as NEWLEADER.',
   },
 ];
+
+export const sealedRecord = blindTest({ title: 'The second blind test', folder: 'sealed', versions, rows });

@@ -1,0 +1,69 @@
+// The twelve bugs of the third blind test.
+import { blindTest } from '../blind-test.mjs';
+import { findStart, hasDiverged, isInconsistent, panicOf } from '../signatures.mjs';
+
+const versions = [
+  { system: 'etcd', version: '3.5.4' },
+  { system: 'nats', version: '2.10.22' },
+  // Otherwise reads are stale, as documented, and that ends every run at once.
+  { system: 'zookeeper', version: '3.9.1', options: ['before=write'] },
+];
+
+/** The signature of a bug in a feature that the system's module does not use. */
+const outOfReach = () => undefined;
+
+const hasOldDatabase = (log) => log.includes('failed to recover v3 backend from snapshot');
+
+/** Whether a defragmentation and the installation of a snapshot were under way at the same time. */
+const hasOverlap = (log) =>
+  /"defragmenting"(?:(?!"finished defragmenting directory")[^])*?"appl(?:ying|ied) snapshot"/.test(log) ||
+  /"applying snapshot"(?:(?!"applied snapshot")[^])*?"defragmenting"/.test(log);
+
+const rows = [
+  { ticket: '14382', find: outOfReach, miss: 'Out of reach. The module never lists alarms.' },
+  { ticket: '15247', find: outOfReach, miss: 'Out of reach. The module has no leases.' },
+  {
+    ticket: '20271',
+    find: (run) =>
+      findStart(run, (log, node) => {
+        const isDamaged = hasOldDatabase(run.logOf(node)) || /^panic: [^]*bbolt/m.test(run.logOf(node));
+        return hasOverlap(log) && (isDamaged || isInconsistent(run)) && `${node} defragmented while it installed a snapshot`;
+      }),
+  },
+  {
+    ticket: '14110',
+    find: (run) =>
+      findStart(
+        run,
+        (log, node) =>
+          /"unexpected error during txn".*context (canceled|deadline exceeded)/.test(log) &&
+          /applyTxn.*\(\*EtcdServer\)\.Txn/s.test(panicOf(log)) &&
+          `${node} panicked in a read-only transaction whose context had ended`,
+      ),
+  },
+  {
+    ticket: '6053',
+    find: (run) =>
+      hasDiverged(run) &&
+      findStart(
+        run,
+        (log, node) =>
+          /Catchup for stream[^]*Initiating Shutdown/i.test(log) && `${node} was stopped cleanly during a catch-up`,
+      ),
+  },
+  {
+    ticket: '6061',
+    find: (run) =>
+      hasDiverged(run) &&
+      findStart(
+        run,
+        (log, node) =>
+          /Initiating Shutdown[^]*JetStream not enabled for account/.test(log) &&
+          `${node} could not set up a stream while it shut down`,
+      ),
+  },
+  { ticket: '6111', find: outOfReach, miss: "Out of reach. The module's streams never delete a message." },
+  { ticket: '6469', find: outOfReach, miss: 'Out of reach. The module reads messages directly, without a consumer.' },
+];
+
+export const thirdRecord = blindTest({ title: 'The third blind test', folder: 'third', versions, rows });
