@@ -13,8 +13,10 @@ import {
   type ListOperation,
   type NodeDescriptor,
   type NodeStatus,
+  type PredicateClient,
   Refused,
   type RegisterClient,
+  type RowOperation,
   type TestedNode,
   type WatchClient,
   type WatchResponse,
@@ -110,6 +112,7 @@ export default defineSystem({
   clients: {
     register: (node, { options }) => registerClient(node, options.reads === 'serializable'),
     append: appendClient,
+    predicates: predicateClient,
     watch: watchClient,
   },
 });
@@ -221,6 +224,57 @@ function appendClient(node: TestedNode): ListClient {
         mod_revision: kv?.mod_revision ?? 0,
       }));
       if (writes.length > 0 && !(await transact(node, writes, compare)).succeeded) {
+        throw new Refused('another transaction has changed a key', 'conflict');
+      }
+      return results;
+    },
+  };
+}
+
+/** Likewise for ranges of keys: write if no key in them has been changed, added or deleted. */
+function predicateClient(node: TestedNode): PredicateClient {
+  return {
+    transact: async (operations) => {
+      const ranges = operations.map(([f, key]) =>
+        f === 'rp' ? { key: encode(key.key[0]), range_end: encode(key.key[1]) } : { key: encode(key) },
+      );
+      const { header, responses } = await transact(
+        node,
+        ranges.map((range) => ({ request_range: range })),
+      );
+      const stored = responses.flatMap(({ response_range }) => response_range?.kvs ?? []);
+      const rows = new Map(stored.map((kv) => [decode(kv.key), parse<number>(kv)!]));
+
+      const writes = new Map<string, object>();
+      const results = operations.map((operation): RowOperation => {
+        const [f, key, value] = operation;
+        if (f === 'rp') {
+          const isIn = <Bound>(item: Bound, [from, below]: readonly [Bound, Bound]) => item >= from && item < below;
+          return [f, key, [...rows].filter((row) => isIn(row[0], key.key) && isIn(row[1], key.value))];
+        }
+        if (f === 'r') {
+          return [f, key, rows.get(key) ?? null];
+        }
+        if (f === 'delete') {
+          writes.set(key, { request_delete_range: { key: encode(key) } });
+          return [f, key, rows.delete(key)];
+        }
+        writes.set(key, put(key, value));
+        rows.set(key, value);
+        return operation;
+      });
+
+      // A comparison of a range sees only the keys that exist, so it would miss a deletion.
+      const compare = [
+        ...ranges.map((range) => ({
+          ...range,
+          target: 'MOD',
+          result: 'LESS',
+          mod_revision: Number(header.revision) + 1,
+        })),
+        ...stored.map(({ key, mod_revision }) => ({ key, target: 'MOD', mod_revision })),
+      ];
+      if (writes.size > 0 && !(await transact(node, [...writes.values()], compare)).succeeded) {
         throw new Refused('another transaction has changed a key', 'conflict');
       }
       return results;

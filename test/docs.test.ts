@@ -155,7 +155,8 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
       (page) => rowsOf(page, '| kind |').map(([name = '']) => name.trim()),
       anomalyNames.filter(
         (name) =>
-          !/-(process|realtime)$|^G[12]$/.test(name) && ![...sessionAnomalies, ...snapshotAnomalies].includes(name),
+          !/-(process|realtime|predicate)$|^G1$|^G-.*-item$/.test(name) &&
+          ![...sessionAnomalies, ...snapshotAnomalies].includes(name),
       ),
     ],
   },

@@ -197,6 +197,20 @@ const transactions = {
   },
 };
 
+const predicates = {
+  title: 'Transactions with predicates',
+  script: 'checker/predicates.ts',
+  tools: {},
+  measure() {
+    const results = resultOf(this.script, []);
+    const figures = ['', ', skewed'].map((variant) => {
+      const [ours, append] = ['predicates', 'append'].map((name) => results[`${name}${variant}`].seconds);
+      return cost(`100,000${variant}: time`, 's', ours, append);
+    });
+    return { peer: 'as many transactions of `append`', figures };
+  },
+};
+
 const millionRuns = {
   title: 'A nightly run of a million runs',
   script: 'nightly/million-runs.ts',
@@ -274,6 +288,7 @@ export const sections = [
   simulator,
   swarms,
   transactions,
+  predicates,
   totalOrder,
   report,
   longRuns,

@@ -266,10 +266,44 @@ const rows: Rows = {
     title: cycleTitle,
     description: 'write skew: transactions missed each other’s writes, so none can have come first',
   },
+  'G-single-predicate': {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'phantom: a predicate read missed a change of its rows, though it is ordered after that change',
+  },
+  'G-nonadjacent-predicate': {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'phantom: a cycle has several anti-dependencies, no two adjacent, and a predicate read causes one',
+  },
+  G2: {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'write skew by a phantom: a predicate read missed a change of its rows, and no order explains that',
+  },
+  'missing-row': {
+    family: 'isolation',
+    title: counted('row was missing from a result', 'rows were missing from results'),
+    description: 'a predicate read lacks a row that matched in every version',
+  },
+  'non-matching-row': {
+    family: 'isolation',
+    title: counted('result had a row that does not match', 'results had rows that do not match'),
+  },
+  'wrong-count': {
+    family: 'isolation',
+    title: counted('count of rows was impossible', 'counts of rows were impossible'),
+  },
   internal: { family: 'isolation', description: 'a transaction did not see what it had itself read or written before' },
   'fractured-read': { family: 'isolation' },
   'causality-violation': { family: 'isolation' },
   'long-fork': { family: 'isolation' },
+  'fractured-read-predicate': {
+    family: 'isolation',
+    description: 'phantom: a transaction saw one write of another, while its predicate read missed a second',
+  },
+  'causality-violation-predicate': { family: 'isolation' },
+  'long-fork-predicate': { family: 'isolation' },
 
   'read-your-writes': { family: 'sessions', title: sessionTitle },
   'missing-your-writes': { family: 'sessions', title: sessionTitle },

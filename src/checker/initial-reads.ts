@@ -1,4 +1,5 @@
 import { isRecord } from '../base/value-checks.ts';
+import { isPredicateRead, rowsOf } from '../history/micro-ops.ts';
 import type { Operation } from '../history/operation.ts';
 import { booleanResult } from './boolean-results.ts';
 import { toValue, type Value } from './elle/versions.ts';
@@ -30,7 +31,7 @@ interface ObjectStart {
 }
 
 const readNames: ReadonlySet<unknown> = new Set(['read', 'get', 'r']);
-const writeNames: ReadonlySet<unknown> = new Set(['write', 'put', 'set', 'w']);
+const writeNames: ReadonlySet<unknown> = new Set(['write', 'put', 'set', 'w', 'insert']);
 
 /**
  * Finds the initial values that a history makes plausible, in one pass. An object plausibly began
@@ -61,7 +62,12 @@ export class InitialReads {
     if (f === 'txn') {
       this.#hasTransactions = true;
       for (const microOp of Array.isArray(value) ? value.filter(Array.isArray) : []) {
-        this.#access(microOp[0], microOp[1], microOp[2], operation, invocation);
+        const accesses = isPredicateRead(microOp) ? rowsOf(microOp).map((row) => ['r', ...row]) : [microOp];
+        // Rows in a map have their keys as text, and so has `initial`.
+        for (const [name, item, operand] of accesses) {
+          const asWrite = name === 'delete' ? 'w' : name;
+          this.#access(asWrite, typeof item === 'number' ? `${item}` : item, operand, operation, invocation);
+        }
       }
     } else if (f !== 'cas') {
       this.#access(f, key, value, operation, invocation);

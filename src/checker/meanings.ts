@@ -10,6 +10,7 @@ import { shellQuote } from '../base/escape.ts';
 import { truncateMiddle } from '../base/format.ts';
 import { stringify } from '../base/stringify.ts';
 import { isEvent } from '../history/events.ts';
+import { isInit } from '../history/micro-ops.ts';
 import { clientPairs, type Operation } from '../history/operation.ts';
 import { type RegisterOptions, rwRegisterChecker } from './elle/check.ts';
 import { InitialReads, type StartRules, type SuggestedStart } from './initial-reads.ts';
@@ -118,7 +119,7 @@ export function checkOpenRwRegister(history: Iterable<Operation>, options: Regis
   let isOpen = isStartOpen(options);
   function* watched(): Generator<Operation> {
     for (const operation of history) {
-      isOpen &&= !isRunEvent(operation);
+      isOpen &&= !isRunEvent(operation) && !isInit(operation);
       if (isOpen) {
         reads.add(operation);
       }
@@ -129,7 +130,7 @@ export function checkOpenRwRegister(history: Iterable<Operation>, options: Regis
   const checkFrom = rwRegisterChecker(watched(), options);
   return agreedResult(checkFrom(options.initial), () => {
     const start = isOpen ? reads.suggestion() : null;
-    return start === null ? [] : [otherStart(start, checkFrom)];
+    return start === null ? [] : [otherStart(start, (initial) => checkFrom(initial, true))];
   });
 }
 

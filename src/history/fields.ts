@@ -6,6 +6,7 @@
 import { stringify } from '../base/stringify.ts';
 import type { Fields } from '../base/value-checks.ts';
 import { isError, normalizeError, quoteValue } from './formats/values.ts';
+import { isRead } from './micro-ops.ts';
 import type { Operation, OperationType } from './operation.ts';
 import type { DraftOperation } from './pairing.ts';
 
@@ -188,6 +189,6 @@ export function hasOnlyPendingReads(value: unknown): boolean {
   if (!Array.isArray(value)) {
     return false;
   }
-  const reads = value.filter((microOp) => Array.isArray(microOp) && (microOp[0] === 'r' || microOp[0] === 'read'));
+  const reads = value.filter((microOp) => Array.isArray(microOp) && isRead(microOp));
   return reads.length > 0 && reads.every((read: readonly unknown[]) => isMissing(read[2]));
 }

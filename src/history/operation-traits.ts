@@ -4,6 +4,7 @@
 // neither guesses from an operation's name.
 
 import { type EventValue, isEventEnd } from './events.ts';
+import { isPredicateRead, isRead } from './micro-ops.ts';
 import type { Operation } from './operation.ts';
 
 /** The properties of one kind of operation that the liveness checks need. */
@@ -83,7 +84,7 @@ export class TraitTable {
     const { access } = this.of(operation);
     const { value } = operation;
     if (access === 'transaction') {
-      return Array.isArray(value) && value.every((microOp) => Array.isArray(microOp) && microOp[0] === 'r');
+      return Array.isArray(value) && value.every((microOp) => Array.isArray(microOp) && isRead(microOp));
     }
     return access === 'read';
   }
@@ -96,7 +97,7 @@ export class TraitTable {
     }
     const microOps = this.of(operation).access === 'transaction' && Array.isArray(value) ? value : [];
     return microOps
-      .filter((microOp) => Array.isArray(microOp) && microOp.length > 1)
+      .filter((microOp) => Array.isArray(microOp) && microOp.length > 1 && !isPredicateRead(microOp))
       .map((microOp) => String(microOp[1]));
   }
 

@@ -1,5 +1,6 @@
 import { stringify } from '../base/stringify.ts';
 import { quoteValue } from './formats/values.ts';
+import { hasResult, isTransaction } from './micro-ops.ts';
 import type { Operation } from './operation.ts';
 
 /**
@@ -67,15 +68,8 @@ function transactionMismatch(invoked: unknown, completed: unknown): string | nul
  */
 function isSameMicroOp(invoked: readonly unknown[], completed: readonly unknown[]): boolean {
   const hasSameNameAndKey = invoked[0] === completed[0] && isEqual(invoked[1], completed[1]);
-  const mayValueDiffer = readNames.includes(invoked[0]) || invoked[2] === undefined;
+  const mayValueDiffer = hasResult(invoked) || invoked[2] === undefined;
   return hasSameNameAndKey && (mayValueDiffer || isEqual(invoked[2], completed[2]));
-}
-
-const readNames: readonly unknown[] = ['r', 'read'];
-const microOpNames: ReadonlySet<unknown> = new Set([...readNames, 'w', 'write', 'append']);
-
-export function isTransaction(value: unknown): value is readonly (readonly unknown[])[] {
-  return Array.isArray(value) && value.length > 0 && value.every((op) => Array.isArray(op) && microOpNames.has(op[0]));
 }
 
 function isEqual(a: unknown, b: unknown): boolean {

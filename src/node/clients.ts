@@ -36,9 +36,8 @@ export const raftClients: SystemClients = {
   }),
 
   append: (node) => ({ transact: (operations) => transact(node, operations) }),
-  'rw-register': (node) => ({
-    transact: async (operations) => (await transact<readonly MicroOperation[]>(node, operations)).map(toRegisterOp),
-  }),
+  'rw-register': registerTransactions,
+  predicates: registerTransactions,
   // Each request appends its key to a list, which thus shows how often each request took effect.
   // Each prefix has its own list, so that reads do not grow with the run.
   requests: (node) => ({
@@ -92,6 +91,12 @@ function broadcastClient(node: TestedNode) {
 
 async function transact<Operations>(node: TestedNode, operations: Operations): Promise<Operations> {
   return (await post<{ operations: Operations }>(node, '/txn', { operations })).operations;
+}
+
+function registerTransactions(node: TestedNode) {
+  return {
+    transact: async (operations: readonly MicroOperation[]) => (await transact(node, operations)).map(toRegisterOp),
+  };
 }
 
 /**

@@ -1,7 +1,10 @@
 import { abbreviate } from '../base/format.ts';
+import { describePredicate, parsePredicate } from '../checker/elle/predicates/predicate.ts';
+import { isPredicateRead, rowsOf } from '../history/micro-ops.ts';
 import { previewValue } from './format.ts';
 
 const maxElements = 8;
+const maxRows = 12;
 const maxMicroOperations = 24;
 
 /**
@@ -18,6 +21,15 @@ export function formatTransaction(value: unknown): string {
 function formatMicroOperation(micro: unknown): string {
   if (!Array.isArray(micro)) {
     return previewValue(micro);
+  }
+  const predicate = isPredicateRead(micro) ? parsePredicate(micro[1]) : null;
+  if (predicate !== null) {
+    const rows = rowsOf(micro).map(([key, value]) => `${previewValue(key, 40)}=${previewValue(value, 40)}`);
+    const result =
+      typeof micro[2] === 'object' && micro[2] !== null
+        ? `[${abbreviate(rows, maxRows, String).join(' ')}]`
+        : previewValue(micro[2] ?? null);
+    return `${micro[0] === 'rp' ? 'r' : 'count'} rows${describePredicate(predicate)} ${result}`;
   }
   return micro.map((part: unknown) => (Array.isArray(part) ? formatListTail(part) : previewValue(part, 40))).join(' ');
 }

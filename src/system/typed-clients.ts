@@ -12,6 +12,8 @@ export interface WorkloadClients {
   readonly register: RegisterClient;
   readonly append: ListClient;
   readonly 'rw-register': TransactionClient;
+  readonly predicates: PredicateClient;
+  readonly 'indexed-predicates': PredicateClient;
   readonly requests: KeyedRequestClient;
   readonly set: SetClient;
   readonly counter: CounterClient;
@@ -113,6 +115,28 @@ export interface TransactionClient extends ClosableClient {
 
 export type RegisterOperation =
   readonly ['w', key: string, value: number] | readonly ['r', key: string, value: number | null];
+
+/**
+ * Transactions on a table of keys and values. For `indexed-predicates`, find the rows of `rp`
+ * through an index of the values.
+ */
+export interface PredicateClient extends ClosableClient {
+  /** Resolves to the same operations, with the results of `r`, `rp` and `delete` filled in. */
+  transact(operations: readonly RowOperation[]): Promise<readonly RowOperation[]>;
+}
+
+/** `insert` and `w` set a row, whether or not it exists. `rp` reads all rows in both ranges. */
+export type RowOperation =
+  | RegisterOperation
+  | readonly ['insert', key: string, value: number]
+  | readonly ['delete', key: string, hadRow: boolean | null]
+  | readonly ['rp', ranges: RowRanges, rows: readonly (readonly [key: string, value: number])[] | null];
+
+/** Each range includes its first bound, and excludes its second. */
+export interface RowRanges {
+  readonly key: readonly [from: string, below: string];
+  readonly value: readonly [from: number, below: number];
+}
 
 /**
  * Requests that each have a unique key, such as orders. A service may retry a request, but it must

@@ -56,7 +56,7 @@ export class PartialFailure extends Error {
   }
 }
 
-type MicroOp = readonly [f: string, key: string, value: unknown];
+type MicroOp = readonly [f: string, key: unknown, value: unknown];
 
 /**
  * Validates a transaction's result. It must contain the same operations as the request, with the
@@ -70,14 +70,24 @@ export function validateTransaction<T extends MicroOp>(
   const [readDescription, isReadResult] = resultTypes[readType];
   const isMicroOp = (microOp: unknown, index: number): boolean => {
     const [f, key] = request[index] ?? [];
-    if (!Array.isArray(microOp) || microOp[0] !== f || microOp[1] !== key) {
+    if (!Array.isArray(microOp) || microOp[0] !== f || (f !== 'rp' && microOp[1] !== key)) {
       return false;
+    }
+    if (f === 'rp' || f === 'delete') {
+      return f === 'rp' ? Array.isArray(microOp[2]) && microOp[2].every(isRow) : isBoolean(microOp[2]);
     }
     return f !== 'r' || microOp[2] == null || isReadResult(microOp[2]);
   };
   const matchesRequest = (value: unknown) =>
     Array.isArray(value) && value.length === request.length && value.every(isMicroOp);
 
-  const expected = `${foundText(request)} with ${readDescription} or null for each "r"`;
+  const has = (name: string): boolean => request.some(([f]) => f === name);
+  const rows = has('rp') ? ', a list of [key, number] for each "rp"' : '';
+  const deletes = has('delete') ? ', true or false for each "delete"' : '';
+  const expected = `${foundText(request)} with ${readDescription} or null for each "r"${rows}${deletes}`;
   return expectResult('transact', result, [expected, matchesRequest]);
+}
+
+function isRow(row: unknown): boolean {
+  return Array.isArray(row) && row.length === 2 && isText(row[0]) && isNumber(row[1]);
 }

@@ -7,6 +7,7 @@ import { lock } from './catalog/lock.ts';
 import { lockSet } from './catalog/lock-set.ts';
 import { log } from './catalog/log.ts';
 import { longFork } from './catalog/long-fork.ts';
+import { indexedPredicates, predicates } from './catalog/predicates.ts';
 import { queue } from './catalog/queue.ts';
 import { register, sessionGuarantees } from './catalog/register.ts';
 import { requests } from './catalog/requests.ts';
@@ -25,6 +26,8 @@ export const workloads: readonly Workload[] = [
   append,
   rwRegister,
   longFork,
+  predicates,
+  indexedPredicates,
   requests,
   set,
   counter,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { workloadCheckers } from '../../src/controller/check/workload-checkers.ts';
+import { ListStore } from '../../src/node/program/list-store.ts';
 import { Refused } from '../../src/system/tested-node.ts';
 import type {
   BankClient,
@@ -9,8 +10,10 @@ import type {
   KeyedRequestClient,
   ListClient,
   LockClient,
+  PredicateClient,
   QueueClient,
   RegisterClient,
+  RowOperation,
   SessionClient,
   SetClient,
   StockClient,
@@ -23,6 +26,7 @@ import { lock } from '../../src/workload/catalog/lock.ts';
 import { lockSet } from '../../src/workload/catalog/lock-set.ts';
 import { log as logWorkload } from '../../src/workload/catalog/log.ts';
 import { longFork } from '../../src/workload/catalog/long-fork.ts';
+import { indexedPredicates, predicates } from '../../src/workload/catalog/predicates.ts';
 import { queue } from '../../src/workload/catalog/queue.ts';
 import { register, sessionGuarantees } from '../../src/workload/catalog/register.ts';
 import { requests } from '../../src/workload/catalog/requests.ts';
@@ -227,6 +231,24 @@ const registerTransactions: Subject<TransactionClient> = {
   fault: 'transactions read from a snapshot, without conflict detection',
   kinds: /^(G-single|G2-item|lost-update|G-nonadjacent)$/,
   createSystem: transactions,
+};
+
+const rows: Subject<PredicateClient> = {
+  workload: predicates,
+  fault: 'an index lags behind the table',
+  kinds: /^(G-single-predicate|G2)/,
+  createSystem: (memory, isFaulty) => {
+    const table = new ListStore();
+    const index = isFaulty ? new ListStore() : table;
+    const perform = (operation: RowOperation) => {
+      const [f, key, value] = (operation[0] === 'rp' ? index : table).apply([operation])[0]!;
+      if (isFaulty && f !== 'rp') {
+        memory.clock.setTimer(30, () => index.apply([operation]));
+      }
+      return [f, key, f === 'r' && Array.isArray(value) ? null : value] as RowOperation;
+    };
+    return () => ({ transact: (operations) => remotely(memory, () => operations.map(perform)) });
+  },
 };
 
 const forks: Subject<TransactionClient> = {
@@ -500,6 +522,8 @@ const subjects = [
   lists,
   registerTransactions,
   forks,
+  rows,
+  { ...rows, workload: indexedPredicates },
   sets,
   counters,
   queues,

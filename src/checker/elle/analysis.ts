@@ -46,6 +46,27 @@ export interface SkippedWrite {
   readonly laterWriter: number;
 }
 
+/** A predicate read did not return a row, and so saw it in one of the `possible` versions. */
+export interface UnreturnedRow {
+  readonly reader: number;
+  readonly key: number;
+  readonly possible: readonly number[];
+  describe(): string;
+}
+
+/** What the predicate reads of a history show. */
+export interface PredicateFacts {
+  readonly count: number;
+  /** For each view (`predicates/views.ts`), the number of reads that it checks in full. */
+  readonly decided: Readonly<Record<'items' | 'repeatable' | 'direct' | 'all', number>>;
+  /**
+   * Adds their dependencies to the graph. Each rw edge leads through a helper node that this call
+   * adds, so that the search can leave them out.
+   */
+  addEdges(graph: GraphBuilder): void;
+  unreturnedRows(reader: number): readonly UnreturnedRow[];
+}
+
 /**
  * A `quick` search takes time linear in the history. A `full` one may run until the checker's time
  * or step limit.
@@ -58,19 +79,25 @@ export type SearchEffort = 'quick' | 'full';
  */
 export interface Analysis {
   readonly transactions: Transactions;
+  /** Undefined if the history has no predicate reads. */
+  readonly predicates?: PredicateFacts | undefined;
   /** Reports all anomalies that are not cycles. */
   report(report: ReportAnomaly): void;
   /** Reports violations of session guarantees. */
   reportSessions(report: ReportAnomaly): void;
   /**
-   * Returns a predicate for detecting lost writes to `key`, given its final `reads`. The predicate
-   * is true for a version if one of the reads returned that version or a possibly later one. An
-   * acknowledged write for which it is false was lost.
+   * Returns a predicate for detecting lost writes to `key`, given its final `reads`, and those
+   * that did not return it. The predicate is true for a version if one of the reads returned that
+   * version or a possibly later one. An acknowledged write for which it is false was lost.
    *
    * Returns null if several transactions may have written the same value to the key, because its
    * reads then prove nothing.
    */
-  survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
+  survivalPredicate(
+    key: number,
+    reads: readonly number[],
+    unreturned: readonly UnreturnedRow[],
+  ): ((version: number) => boolean) | null;
   /**
    * Returns the acknowledged writes that were lost although later writes survived, each with its
    * evidence. The evidence counts only if the requested model respects real-time order.

@@ -7,10 +7,11 @@ import { type Scope, scopes, withScope } from './cycles/cycle-classes.ts';
 /**
  * Maps each anomaly to the more general anomalies that it is a special case of (Adya 1999, Bailis
  * et al. 2014, Kingsbury and Alvaro 2020). For example, G0 is a G1c cycle without read
- * dependencies. Transactions here have no predicate reads, so G-single and G-nonadjacent also imply
- * G2-item. The `-process` and `-realtime` variants are derived from this table.
+ * dependencies. These names stand for cycles whose anti-dependencies are all on single keys, so
+ * G-single and G-nonadjacent also imply G2-item. The `-predicate`, `-process` and `-realtime`
+ * variants are derived from this table.
  */
-const implications: Readonly<Record<string, readonly string[]>> = {
+const itemImplications: Readonly<Record<string, readonly string[]>> = {
   G0: ['G1c'],
   G1a: ['G1'],
   G1b: ['G1'],
@@ -22,12 +23,13 @@ const implications: Readonly<Record<string, readonly string[]>> = {
   'write-conflict': ['G-single'],
   'G-cursor': ['G-single'],
   'G-monotonic': ['G-single'],
-  'G-single': ['G-nonadjacent', 'G-update', 'GSIb'],
+  'G-single': ['G-nonadjacent', 'G-update', 'G-single-item'],
+  'G-single-item': [],
   'long-fork': ['G-nonadjacent'],
-  'G-nonadjacent': ['G2-item'],
+  'G-nonadjacent': ['G2-item', 'G-nonadjacent-item'],
+  'G-nonadjacent-item': [],
   'G-update': ['G2-item'],
-  'G2-item': ['G2'],
-  G2: [],
+  'G2-item': [],
   GSIa: ['GSI'],
   GSIb: ['GSI'],
   GSI: [],
@@ -35,6 +37,9 @@ const implications: Readonly<Record<string, readonly string[]>> = {
   'dirty-update': ['G1a'],
   'incompatible-order': ['G1a'],
   'garbage-read': ['G1a'],
+  'missing-row': ['G1a'],
+  'wrong-count': ['G1a'],
+  'non-matching-row': [],
   'future-read': ['G1c'],
   'missed-own-write': ['internal'],
   internal: [],
@@ -46,6 +51,37 @@ const implications: Readonly<Record<string, readonly string[]>> = {
   'missing-your-writes': [],
   'missing-read-write-dependency': [],
 };
+
+/** The name of each anomaly's variant in which anti-dependencies may come from predicate reads. */
+const predicateVariants: ReadonlyMap<string, string> = new Map([
+  ['fractured-read', 'fractured-read-predicate'],
+  ['causality-violation', 'causality-violation-predicate'],
+  ['G-single', 'G-single-predicate'],
+  ['long-fork', 'long-fork-predicate'],
+  ['G-nonadjacent', 'G-nonadjacent-predicate'],
+  ['G2-item', 'G2'],
+]);
+
+/** Returns an anomaly's variant with predicates, in the same scope, or itself if it has none. */
+export function withPredicates(name: string): string {
+  const base = withoutScope(name);
+  return `${predicateVariants.get(base) ?? base}${name.slice(base.length)}`;
+}
+
+function withoutScope(name: string): string {
+  return name.replace(/-(process|realtime)$/, '');
+}
+
+/** An anomaly implies its variant with predicates, and those imply each other likewise. */
+const implications: Record<string, readonly string[]> = { ...itemImplications };
+for (const [name, variant] of predicateVariants) {
+  const implied = itemImplications[name]!;
+  implications[name] = [...implied, variant];
+  implications[variant] = [
+    ...implied.flatMap((other) => predicateVariants.get(other) ?? []),
+    ...(name === 'G-single' ? ['GSIb'] : []),
+  ];
+}
 
 /**
  * Violations of session guarantees. They are checked only if requested, either directly or through
@@ -76,15 +112,14 @@ const scopedAnomalies: readonly string[] = [
   'G1',
   'causality-violation',
   'G-single',
+  'G-single-item',
   'G-nonadjacent',
+  'G-nonadjacent-item',
   'G2-item',
-  'G2',
-];
+].flatMap((name) => [...new Set([name, withPredicates(name)])]);
 
 /** Maps alternative anomaly names to the names used in reports. */
 const aliases: Readonly<Record<string, string>> = {
-  'G-single-item': 'G-single',
-  'G-nonadjacent-item': 'G-nonadjacent',
   'G-SIa': 'GSIa',
   'G-SIb': 'GSIb',
   'G-SI': 'GSI',
@@ -125,7 +160,7 @@ export const anomalyNames: readonly string[] = [...directImplications.keys()];
  */
 export function resolveAnomaly(name: string): string {
   const bareName = name.replace(/^:/, '');
-  const base = bareName.replace(/-(process|realtime)$/, '');
+  const base = withoutScope(bareName);
   const scopeSuffix = bareName.slice(base.length);
   const canonical = `${aliases[base] ?? base}${scopeSuffix}`;
   if (directImplications.has(canonical)) {
@@ -183,4 +218,9 @@ export function union(closure: ReadonlyMap<string, ReadonlySet<string>>, names: 
     }
   }
   return all;
+}
+
+/** Whether a requested anomaly or model leaves out the anti-dependencies of predicate reads. */
+export function allowsPhantoms(name: string): boolean {
+  return name === 'repeatable-read' || withoutScope(name).endsWith('-item');
 }

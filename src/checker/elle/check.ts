@@ -12,7 +12,7 @@
 // `targets` are the anomalies to search for: the forbidden ones, and those needed to confirm a
 // model through a stronger one.
 
-import { plural } from '../../base/format.ts';
+import { formatCount, plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { describeLimit } from '../budget.ts';
 import { withAssumedOrigins } from '../partial.ts';
@@ -29,6 +29,7 @@ import { type Cycle, type Cycles, describeCycle, findCycles, isRedundant, noCycl
 import { checkDurability } from './durability.ts';
 import { analyzeLists } from './lists/list-append.ts';
 import { boundaryOf, modelsRuledOutBy } from './models.ts';
+import { viewsOf } from './predicates/views.ts';
 import { analyzeRegisters } from './registers/rw-register.ts';
 import { type ResolvedOptions, resolveOptions, type TransactionOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
@@ -64,8 +65,8 @@ export function checkRwRegister(history: Iterable<Operation>, options: RegisterO
 /** Reads the history, and returns a function that checks it. See `analyzeRegisters`. */
 export function rwRegisterChecker(history: Iterable<Operation>, options: TransactionOptions) {
   const request = resolveOptions(options);
-  const analyze = analyzeRegisters(history);
-  return (initial: unknown): CheckerResult => checkAnalysis(analyze(initial), request);
+  const analyze = analyzeRegisters(history, request.isExcerpt);
+  return (initial: unknown, isGuess = false): CheckerResult => checkAnalysis(analyze(initial, isGuess), request);
 }
 
 /** The anomalies found so far, divided by whether the request forbids them. */
@@ -131,8 +132,16 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   }
 
   const committed = plural(stats.ok, 'committed transaction');
-  const reason = `no violation of ${request.description} found in ${committed}${durability?.summary ?? ''}${suffix}`;
+  const checked = `${committed}${durability?.summary ?? ''}${describeDecided(stats)}`;
+  const reason = `no violation of ${request.description} found in ${checked}${suffix}`;
   return withAssumedOrigins({ valid: true, reason, anomalies: [], stats }, found.unexplainedReaders.size, 'result');
+}
+
+function describeDecided(stats: { readonly predicateReads?: number; readonly decidedPredicateReads?: number }): string {
+  const { predicateReads: count, decidedPredicateReads: decided = 0 } = stats;
+  return count === undefined
+    ? ''
+    : `; the checker decided ${formatCount(decided)} of ${plural(count, 'predicate read')}`;
 }
 
 function scanForAnomalies(analysis: Analysis, request: ResolvedOptions): FoundAnomalies {
@@ -197,6 +206,7 @@ interface FinishedCheck {
  * because reports list every field.
  */
 function collectStats({ analysis, request, found, cycles }: FinishedCheck) {
+  const { predicates } = analysis;
   // `not` lists the weakest models that the anomalies rule out, and `alsoNot` the stronger ones.
   const boundary = boundaryOf(found.kinds);
   // Leave out `marks`, the anomalies' places on the report's timeline.
@@ -207,6 +217,13 @@ function collectStats({ analysis, request, found, cycles }: FinishedCheck) {
     'also-not': boundary.alsoNot,
     ...countOutcomes(analysis.transactions),
     ...analysis.stats,
+    ...(predicates && {
+      predicateReads: predicates.count,
+      decidedPredicateReads: Math.min(
+        predicates.count,
+        ...viewsOf(request.names).map((view) => predicates.decided[view]),
+      ),
+    }),
     dependencies: cycles.dependencies,
     components: cycles.components,
     largestComponent: cycles.largest,
@@ -279,8 +296,12 @@ function unknownReason(analysis: Analysis, request: ResolvedOptions, searches: S
     return `could not rule out ${undecided.join(', ')} in ${component}: ${cause}`;
   }
 
+  // The levels of the view `items` are about the rows that were returned.
+  if (viewsOf(request.names).some((view) => view !== 'items' && analysis.predicates?.decided[view] === 0)) {
+    return 'no anomaly found, but no predicate read could be decided: each may have seen several versions of a row';
+  }
   // `writes` has an entry for each read or write in the history, which is 0 for a read.
-  const hasReads = transactions.writes.includes(0);
+  const hasReads = transactions.writes.includes(0) || analysis.predicates !== undefined;
   if (!hasReads) {
     return 'no committed transaction read anything, so there is nothing to check';
   }

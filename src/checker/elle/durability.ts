@@ -12,6 +12,7 @@ import {
   operationIndices,
   type SkippedWrite,
   txnName,
+  type UnreturnedRow,
 } from './analysis.ts';
 import { markWriters, type Transactions } from './transactions.ts';
 import { none } from './versions.ts';
@@ -36,9 +37,19 @@ export interface Durability {
 export function checkDurability(analysis: Analysis, skipped?: ReadonlyMap<number, SkippedWrite>): Durability {
   const { transactions } = analysis;
   const { writes, operands, keys, owners } = transactions;
-  const finalReads = finalReadsByKey(transactions);
+  const readers = findFinalReads(transactions);
+  const finalReads = readsByKey(transactions, readers);
+  const unreturned = Map.groupBy(
+    readers.flatMap((reader) => analysis.predicates?.unreturnedRows(reader) ?? []),
+    ({ key }) => key,
+  );
   // For each key, a function that says whether a written version has survived to the final reads.
-  const survivesByKey = new Map([...finalReads].map(([key, reads]) => [key, analysis.survivalPredicate(key, reads)]));
+  const survivesByKey = new Map(
+    Array.from(new Set([...finalReads.keys(), ...unreturned.keys()]), (key) => [
+      key,
+      analysis.survivalPredicate(key, finalReads.get(key) ?? [], unreturned.get(key) ?? []),
+    ]),
+  );
 
   const findings = new AnomalyCollector();
   let checked = 0;
@@ -64,7 +75,7 @@ export function checkDurability(analysis: Analysis, skipped?: ReadonlyMap<number
     }
     checked++;
     if (!survives(version)) {
-      const lastRead = finalReads.get(key)!.at(-1)!;
+      const lastRead = finalReads.get(key)?.at(-1) ?? unreturned.get(key)!.at(-1)!;
       findings.add('lost', completionIndex(transactions, writer), () => describeLostWrite(analysis, mop, lastRead));
     }
   }
@@ -75,13 +86,19 @@ export function checkDurability(analysis: Analysis, skipped?: ReadonlyMap<number
   return { findings, summary: `${checkedText}${uncheckedText}` };
 }
 
-function describeLostWrite(analysis: Analysis, write: number, finalRead: number) {
+function describeLostWrite(analysis: Analysis, write: number, finalRead: number | UnreturnedRow) {
   const { transactions } = analysis;
   const writer = transactions.owners[write]!;
-  const reader = transactions.owners[finalRead]!;
-  const { key, value } = transactions.versions.labels(transactions.operands[write]!);
-  const evidence = `${txnName(transactions, reader)}, a final read, returned ${analysis.describeRead(finalRead)}`;
-  const loss = `its write of ${value} to ${key} is lost`;
+  const isReturned = typeof finalRead === 'number';
+  const reader = isReturned ? transactions.owners[finalRead]! : finalRead.reader;
+  const version = transactions.operands[write]!;
+  const { key, value } = transactions.versions.labels(version);
+  const evidence = isReturned
+    ? `${txnName(transactions, reader)}, a final read, returned ${analysis.describeRead(finalRead)}`
+    : `in a final read, ${finalRead.describe()}`;
+  const loss = transactions.versions.absences.has(version)
+    ? `its delete of ${key} is lost, and the row has come back`
+    : `its write of ${value} to ${key} is lost`;
   return {
     sentence: `${txnName(transactions, writer)} was acknowledged, but ${loss}: ${evidence}.`,
     operations: operationIndices(transactions, [writer, reader]),
@@ -103,11 +120,11 @@ function describeSkippedWrite(analysis: Analysis, write: number, { read, laterWr
   };
 }
 
-/** Groups the final reads by key. Each read is given by its micro-operation number. */
-function finalReadsByKey(transactions: Transactions): Map<number, number[]> {
+/** Groups the reads of transactions by key. Each read is given by its micro-operation number. */
+function readsByKey(transactions: Transactions, readers: readonly number[]): Map<number, number[]> {
   const { starts, keys } = transactions;
   const readsOf = new Map<number, number[]>();
-  for (const reader of findFinalReads(transactions)) {
+  for (const reader of readers) {
     for (let mop = starts[reader]!; mop < starts[reader + 1]!; mop++) {
       readsOf.getOrInsert(keys[mop]!, []).push(mop);
     }

@@ -2,7 +2,7 @@
 // questions: what to look for, given a model, and which models are ruled out, given what was found.
 
 import { unknownNameError } from '../../base/errors.ts';
-import { transitiveClosure, union, withImplying } from './anomalies.ts';
+import { allowsPhantoms, transitiveClosure, union, withImplying, withPredicates } from './anomalies.ts';
 
 interface Model {
   /** The names of the weaker models that this model implies. */
@@ -30,7 +30,16 @@ const models: Readonly<Record<string, Model>> = {
   // formalism assumes that they never occur, at any level.
   'read-uncommitted': {
     implies: [],
-    forbids: ['G0', 'duplicate-elements', 'cyclic-versions', 'version-mismatch', 'garbage-read', 'missed-own-write'],
+    forbids: [
+      'G0',
+      'duplicate-elements',
+      'cyclic-versions',
+      'version-mismatch',
+      'garbage-read',
+      'missed-own-write',
+      'missing-row',
+      'non-matching-row',
+    ],
   },
   'read-committed': { implies: ['read-uncommitted'], forbids: ['G1'] },
   'monotonic-view': { implies: ['read-committed'], forbids: ['G-monotonic'] },
@@ -164,11 +173,13 @@ const weakerThan = transitiveClosure(Object.keys(models), (name) => models[name]
  * their special cases, such as G1a for G1.
  */
 const ruledOutBy: ReadonlyMap<string, ReadonlySet<string>> = new Map(
-  [...weakerThan].map(([name, weaker]) => [
-    name,
-    withImplying([...weaker].flatMap((model) => models[model]?.forbids ?? [])),
-  ]),
+  [...weakerThan].map(([name, weaker]) => [name, withImplying([...weaker].flatMap(forbiddenBy))]),
 );
+
+function forbiddenBy(name: string): readonly string[] {
+  const forbids = models[name]?.forbids ?? [];
+  return allowsPhantoms(name) ? forbids : forbids.map(withPredicates);
+}
 
 /** The anomalies that these models forbid. */
 export function anomaliesRuledOutBy(names: Iterable<string>): Set<string> {

@@ -3,7 +3,14 @@
 
 import { type Budget, unlimited } from '../budget.ts';
 import type { ExcerptOptions } from '../partial.ts';
-import { resolveAnomaly, sessionAnomalies, snapshotAnomalies, withImplying } from './anomalies.ts';
+import {
+  allowsPhantoms,
+  resolveAnomaly,
+  sessionAnomalies,
+  snapshotAnomalies,
+  withImplying,
+  withPredicates,
+} from './anomalies.ts';
 import { type Scope, scopes } from './cycles/cycle-classes.ts';
 import { anomaliesRuledOutBy, confirmingModel, resolveConsistencyModel } from './models.ts';
 
@@ -86,7 +93,8 @@ export function resolveOptions({
   const confirmingModels = indirectChecks.map((check) => check.impliedBy);
 
   // Forbidding an anomaly also forbids every anomaly that implies it.
-  const forbidden = new Set([...anomaliesRuledOutBy(models), ...withImplying(names)]);
+  const widened = names.map((name) => (allowsPhantoms(name) ? name : withPredicates(name)));
+  const forbidden = new Set([...anomaliesRuledOutBy(models), ...withImplying(widened)]);
   const neededScopes = new Set<Scope>([
     'data',
     ...[...models, ...confirmingModels].map(scopeOfModel),

@@ -14,10 +14,12 @@
 import { IntList } from '../../base/int-list.ts';
 import { stringify } from '../../base/stringify.ts';
 import { precedesFinalReads } from '../../history/events.ts';
+import { hasResult, isInit, isPredicateRead, isRowOp } from '../../history/micro-ops.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
 import { parseRevision, type Revision } from '../revision.ts';
 import { rejectVersion } from '../vocabulary.ts';
-import { none, toValue, Versions } from './versions.ts';
+import { absenceOf, type PredicateRead, parsePredicateRead, parseRows } from './predicates/predicate-reads.ts';
+import { InvalidValueError, none, toValue, Versions } from './versions.ts';
 
 /**
  * Transaction outcomes. An `info` transaction may have taken effect, and definitely did if another
@@ -79,6 +81,10 @@ export interface Transactions {
   readonly operands: Int32Array;
   readonly versions: Versions;
   readonly revisions: Revisions;
+  /** Those of committed transactions, sorted by transaction. */
+  readonly predicateReads: readonly PredicateRead[];
+  /** The versions that an `init` operation gives the rows at the start. Null without one. */
+  readonly initialRows: readonly number[] | null;
 }
 
 /**
@@ -86,7 +92,7 @@ export interface Transactions {
  * history calls it `version`, but it is unrelated to the IDs that this checker gives to values.
  */
 export interface Revisions {
-  readonly byMop: ReadonlyMap<number, Revision>;
+  readonly byMop: Map<number, Revision>;
   readonly byTransaction: ReadonlyMap<number, Revision>;
 }
 
@@ -99,9 +105,6 @@ export interface OperandParser {
   /** Encodes a read result. Throws an InvalidValueError if no read could return this result. */
   operandOf(key: number, read: unknown): number;
 }
-
-/** Thrown for a value that no read could have returned. */
-export class InvalidValueError extends Error {}
 
 /**
  * Reads a history one operation at a time, without retaining it. Throws a UsageError with code
@@ -148,6 +151,8 @@ class TransactionReader {
   readonly #keys: IntList;
   readonly #operands: IntList;
   readonly #revisions = { byMop: new Map<number, Revision>(), byTransaction: new Map<number, Revision>() };
+  readonly #predicateReads: PredicateRead[] = [];
+  #initialRows: readonly number[] | null = null;
 
   /**
    * `length` is the number of operations in the history, or 0 if unknown. It is used to preallocate
@@ -191,6 +196,10 @@ class TransactionReader {
       this.#finalReadsFrom = position;
     }
 
+    if (this.#parser.write === 'w' && isInit(operation)) {
+      this.#addInit(operation);
+      return;
+    }
     if (type === 'invoke') {
       this.#pending.getOrInsert(process, []).push({ position, operation });
       return;
@@ -240,7 +249,20 @@ class TransactionReader {
       operands: this.#operands.view(),
       versions: this.#versions,
       revisions: this.#revisions,
+      predicateReads: this.#predicateReads,
+      initialRows: this.#initialRows,
     };
+  }
+
+  #addInit(operation: Operation): void {
+    if (operation.type === 'invoke') {
+      return;
+    }
+    if (operation.type !== 'ok' || this.#initialRows !== null || this.#outcomes.length + this.#pending.size > 0) {
+      const problem = 'an init gives the rows at the start, so it must succeed, once, before any transaction';
+      throw new RejectedOperationError(operation, problem, 'Record it as a transaction of inserts.');
+    }
+    this.#initialRows = this.#parsing(operation, operation.value, () => parseRows(operation.value, this.#versions));
   }
 
   /**
@@ -292,11 +314,18 @@ class TransactionReader {
   /** Adds a micro-operation, which has the form `[function, key, value, revision?]`. */
   #addMop(operation: Operation, mop: unknown, transaction: number, outcome: number): void {
     const { write } = this.#parser;
-    if (!Array.isArray(mop) || (mop[0] !== write && mop[0] !== 'r') || mop.length < 2) {
+    const isKnown = Array.isArray(mop) && (mop[0] === write || mop[0] === 'r' || (write === 'w' && isRowOp(mop[0])));
+    if (!isKnown || mop.length < 2) {
       throw this.#invalid(operation, `expected ["${write}", key, value] or ["r", key, value], found ${stringify(mop)}`);
     }
+    if (isPredicateRead(mop) || (mop[0] === 'delete' && mop[2] === false && outcome === outcomes.ok)) {
+      if (outcome === outcomes.ok) {
+        this.#addPredicateRead(operation, mop, transaction);
+      }
+      return;
+    }
 
-    const isWrite = mop[0] === write;
+    const isWrite = mop[0] !== 'r';
     const revision: unknown = mop[3] ?? null;
     const hasEffect = isWrite ? outcome !== outcomes.fail : outcome === outcomes.ok;
     // Only registers need revisions: reading a list already shows the order of its appends.
@@ -312,12 +341,19 @@ class TransactionReader {
   }
 
   #addWrite(operation: Operation, mop: readonly unknown[], transaction: number, outcome: number): void {
-    const value = mop[2];
-    if (value === undefined || value === null) {
+    const value = mop[2] ?? null;
+    const isDelete = mop[0] === 'delete';
+    if (isDelete && value !== null && typeof value !== 'boolean') {
+      throw this.#invalid(operation, `${stringify(mop)}: expected true or false, for whether there was a row`);
+    }
+    if (!isDelete && value === null) {
       throw this.#invalid(operation, `${stringify(mop)} writes null, which is the same as the initial state`);
     }
     const key = this.#versions.keyOf(mop[1]);
-    const version = this.#versions.idOf(key, toValue(value));
+    const version = isDelete ? this.#versions.addAbsence(key) : this.#versions.idOf(key, toValue(value));
+    if (mop[0] === 'insert') {
+      this.#versions.inserts.add(version);
+    }
     if (outcome === outcomes.fail) {
       this.#recordFailedWrite(version, transaction);
     } else {
@@ -343,11 +379,37 @@ class TransactionReader {
     try {
       this.#pushMop(transaction, 'read', key, this.#parser.operandOf(key, mop[2]));
     } catch (error) {
-      if (error instanceof InvalidValueError) {
-        throw this.#invalid(operation, `${stringify(mop)}: ${error.message}`);
-      }
-      throw error;
+      throw this.#located(error, operation, mop);
     }
+  }
+
+  /** A delete that found no row has changed nothing. It has read that the row is absent. */
+  #addPredicateRead(operation: Operation, mop: readonly unknown[], transaction: number): void {
+    const versions = this.#versions;
+    const place = { transaction, start: this.#nextMop };
+    if (mop[0] === 'delete') {
+      this.#predicateReads.push(absenceOf(versions.keyOf(mop[1]), place, versions));
+      return;
+    }
+    const { read, rows } = this.#parsing(operation, mop, () => parsePredicateRead(mop, place, versions));
+    this.#predicateReads.push(read);
+    for (const version of rows) {
+      this.#pushMop(transaction, 'read', versions.keys.at(version), version);
+    }
+  }
+
+  #parsing<Result>(operation: Operation, part: unknown, parse: () => Result): Result {
+    try {
+      return parse();
+    } catch (error) {
+      throw this.#located(error, operation, part);
+    }
+  }
+
+  #located(error: unknown, operation: Operation, part: unknown): unknown {
+    return error instanceof InvalidValueError
+      ? this.#invalid(operation, `${stringify(part)}: ${error.message}`)
+      : error;
   }
 
   #parseRevision(operation: Operation, raw: unknown): Revision {
@@ -386,7 +448,7 @@ function isSameTransaction({ value: invoked }: Operation, { value }: Operation):
   return invoked.every((mop: readonly unknown[], i) => {
     const completed = value[i] as readonly unknown[];
     // Compare the function and the key and, for a write, the value.
-    const compared = mop[0] === 'r' ? 2 : 3;
+    const compared = hasResult(mop) ? 2 : 3;
     return stringify(mop.slice(0, compared)) === stringify(completed.slice(0, compared));
   });
 }

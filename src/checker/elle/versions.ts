@@ -6,6 +6,9 @@ import { swapNumericType } from '../linearizability/values.ts';
 /** A sentinel for a missing version, micro-operation, transaction or position. */
 export const none = -1;
 
+/** Thrown for a value that no read could have returned. */
+export class InvalidValueError extends Error {}
+
 /**
  * Assigns numbers to keys and their versions (list elements or register values). Numbers are
  * zero-based and assigned in order of appearance. A workload should write each value to a key only
@@ -13,6 +16,8 @@ export const none = -1;
  */
 export class Versions {
   readonly #keyIds = new Map<Value, number>();
+  /** The keys that have appeared only as names in maps, by name. */
+  readonly #namedKeys = new Map<string, number>();
   /** For each key, a map from value to version. */
   readonly #versionIds: Map<Value, number>[] = [];
   readonly keyValues: Value[] = [];
@@ -38,6 +43,10 @@ export class Versions {
    * Maps each to the first such version.
    */
   readonly ambiguous = new Map<number, number>();
+  /** The versions in which the key has no row. Each delete writes one of its own, a tombstone. */
+  readonly absences = new Set<number>();
+  /** The versions whose write was called an insert. Only sentences tell them from others. */
+  readonly inserts = new Set<number>();
 
   /**
    * Returns the number of the key that appears as `raw` in the history. A new key gets the next
@@ -47,12 +56,35 @@ export class Versions {
     const value = toValue(raw);
     let key = this.#keyIds.get(value);
     if (key === undefined) {
-      key = this.keyValues.length;
+      key = this.#namedKeys.get(`${value}`) ?? this.#addKey(value);
+      this.#namedKeys.delete(`${value}`);
       this.#keyIds.set(value, key);
-      this.keyValues.push(value);
-      this.#versionIds.push(new Map());
+      this.keyValues[key] = value;
     }
     return key;
+  }
+
+  /**
+   * Like `keyOf`, for a name in a map. Maps turn numbers into text, so `"1"` is also the key 1. If
+   * the key is new, the first micro-operation that names it decides.
+   */
+  keyNamed(name: string): number {
+    const number = /^(0|-?[1-9]\d*)$/.test(name) ? BigInt(name) : name;
+    const value = Number.isSafeInteger(Number(number)) && number !== name ? Number(number) : number;
+    const known = this.#keyIds.get(name) ?? this.#keyIds.get(value);
+    return known ?? this.#namedKeys.getOrInsertComputed(name, () => this.#addKey(value));
+  }
+
+  #addKey(value: Value): number {
+    this.#versionIds.push(new Map());
+    return this.keyValues.push(value) - 1;
+  }
+
+  /** Returns a new version among the `absences`. */
+  addAbsence(key: number): number {
+    const version = this.idOf(key, `${jsonPrefix}absence ${this.count}`);
+    this.absences.add(version);
+    return version;
   }
 
   get keyCount(): number {
@@ -100,6 +132,9 @@ export class Versions {
   }
 
   format(version: number): string {
+    if (this.absences.has(version)) {
+      return this.isGarbage(version) ? 'nothing' : 'a tombstone';
+    }
     return formatValue(this.values[version] ?? '');
   }
 

@@ -47,6 +47,10 @@ export function checkerShownBy({ process, f, value }: Operation): string | undef
 const checkersByMicroOp = new Map<unknown, string>([
   ['append', 'list-append'],
   ['w', 'rw-register'],
+  ['insert', 'rw-register'],
+  ['delete', 'rw-register'],
+  ['rp', 'rw-register'],
+  ['count', 'rw-register'],
   ['send', 'log'],
   ['poll', 'log'],
 ]);

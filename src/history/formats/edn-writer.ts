@@ -1,5 +1,5 @@
+import { isTransaction } from '../micro-ops.ts';
 import type { Operation } from '../operation.ts';
-import { isTransaction } from '../pairing.ts';
 
 /**
  * Writes a history for Jepsen's tools, one map per line. If `isKeyed` is true (see
@@ -69,8 +69,17 @@ export function formatEdn(value: unknown): string {
 
 /** Such as `[[:append "x" 1] [:r "y" nil]]`. Elle expects the names as keywords. */
 function formatMicroOps(microOps: readonly (readonly unknown[])[]): string {
-  const vectors = microOps.map(([name, ...args]) => `[${[`:${name}`, ...args.map(formatEdn)].join(' ')}]`);
-  return `[${vectors.join(' ')}]`;
+  return `[${microOps.map(formatCall).join(' ')}]`;
+}
+
+/** The predicate of `rp` is also such a call, or the keyword `:true`. */
+function formatCall([name, ...args]: readonly unknown[]): string {
+  const parts = args.map(formatEdn);
+  const [predicate] = name === 'rp' ? args : [];
+  if (predicate === 'true' || Array.isArray(predicate)) {
+    parts[0] = Array.isArray(predicate) ? formatCall(predicate) : ':true';
+  }
+  return `[${[`:${name}`, ...parts].join(' ')}]`;
 }
 
 function formatError({ code, message }: NonNullable<Operation['error']>): string {

@@ -137,7 +137,25 @@ const earlyWrites: TransactionBug = {
 /** The writes made by each node's own clients, keyed by the node's `ListStore`. */
 const uncommittedWrites = new WeakMap<ListStore, ListStore>();
 
-const transactionBugs: readonly TransactionBug[] = [snapshotReads, halfApplied, earlyWrites];
+/**
+ * Planted bug: a read of a range picks its rows when the transaction arrives, and only reads them
+ * when it is applied. That is like locking rows, but not the gaps between them.
+ */
+const phantom: TransactionBug = {
+  name: 'phantom',
+  summary: 'a read of a range misses the rows that enter it while the transaction is replicated',
+  target: 'transactions',
+  workload: 'predicates',
+  nemeses: ['partition'],
+  plan: (operations, lists) => {
+    const picked = lists.preview(operations).map(([f, , rows]) => new Map(f === 'rp' ? rows : []));
+    const withoutNewRows = (result: MicroOperation, i: number): MicroOperation =>
+      result[0] === 'rp' ? ['rp', result[1], result[2]!.filter(([key]) => picked[i]!.has(key))] : result;
+    return { kind: 'change', changes: [operations], buildResponse: (results) => results.map(withoutNewRows) };
+  },
+};
+
+const transactionBugs: readonly TransactionBug[] = [snapshotReads, halfApplied, earlyWrites, phantom];
 
 interface AddressBug extends BugDescription {
   readonly target: 'addresses';

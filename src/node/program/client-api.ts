@@ -197,7 +197,7 @@ const transact: Route = async (context, { body }) => {
 function matchesRequest(requested: readonly MicroOperation[], results: readonly MicroOperation[]): boolean {
   return (
     requested.length === results.length &&
-    requested.every(([f, key], index) => results[index]?.[0] === f && results[index][1] === key)
+    requested.every(([f, key], index) => results[index]?.[0] === f && (f === 'rp' || results[index][1] === key))
   );
 }
 
@@ -210,13 +210,21 @@ function isMicroOperation(value: unknown): value is MicroOperation {
     return false;
   }
   const [f, key, argument] = value as readonly unknown[];
+  if (f === 'rp') {
+    const ranges = fieldsOf(key);
+    return isRange(ranges['key'], 'string') && isRange(ranges['value'], 'number') && argument === null;
+  }
   if (typeof key !== 'string') {
     return false;
   }
-  if (f === 'r') {
+  if (f === 'r' || f === 'delete') {
     return argument === null;
   }
-  return (f === 'append' || f === 'w') && isScalar(argument);
+  return (f === 'append' || f === 'w' || f === 'insert') && isScalar(argument);
+}
+
+function isRange(value: unknown, type: 'string' | 'number'): boolean {
+  return Array.isArray(value) && value.length === 2 && value.every((bound) => typeof bound === type);
 }
 
 /** `POST /call` runs a stored procedure. */

@@ -27,11 +27,20 @@ export type Change =
 
 /**
  * An operation within a transaction. `append` adds to a key's list, `w` writes a key's register,
- * and `r` reads either one. In a request, the value of an `r` operation is null.
+ * and `r` reads either one. Registers are also rows, which `insert` writes, `delete` removes, and
+ * `rp` reads by ranges. In a request, the results are null.
  */
 export type MicroOperation =
-  | readonly ['append' | 'w', key: string, value: Scalar]
-  | readonly ['r', key: string, value: Scalar | readonly Scalar[]];
+  | readonly ['append' | 'w' | 'insert', key: string, value: Scalar]
+  | readonly ['r', key: string, value: Scalar | readonly Scalar[]]
+  | readonly ['delete', key: string, hadRow: boolean | null]
+  | readonly ['rp', ranges: Ranges, rows: readonly (readonly [key: string, value: number])[] | null];
+
+/** Each includes its first bound, and excludes its second. */
+export interface Ranges {
+  readonly key: readonly [string, string];
+  readonly value: readonly [number, number];
+}
 
 /** A call of a stored procedure (procedures.ts), such as `set.add`, on one key of the map. */
 export interface ProcedureCall {

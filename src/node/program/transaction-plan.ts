@@ -28,6 +28,6 @@ export type TransactionPlanner = (operations: readonly MicroOperation[], lists: 
  * serializable. A read-only transaction only needs up-to-date state.
  */
 export const planAtomically: TransactionPlanner = (operations) =>
-  operations.every(([f]) => f === 'r')
+  operations.every(([f]) => f === 'r' || f === 'rp')
     ? { kind: 'read' }
     : { kind: 'change', changes: [operations], buildResponse: (results) => results };

@@ -1,4 +1,5 @@
 import { isRecord } from '../../base/value-checks.ts';
+import { isRead } from '../../history/micro-ops.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import type { AnomalyFocus } from '../../system/explanation.ts';
 import type { AppendTrace } from '../trace.ts';
@@ -179,7 +180,7 @@ function valuesWritten(operation: Operation): string[][] {
 
   // A transaction, such as `[['r', 'x', null], ['append', 'y', 5]]`.
   if (Array.isArray(value) && value.every(Array.isArray)) {
-    return value.filter(([part]) => part !== 'r').map(([, ...written]) => scalarsIn(written));
+    return value.filter((part) => !isRead(part)).map(([, ...written]) => scalarsIn(written));
   }
   const written = scalarsIn(value);
   return written.length === 0 ? [] : [[...scalarsIn(key), ...written]];

@@ -1,4 +1,5 @@
 import { truncateText } from '../../base/format.ts';
+import { isRead } from '../../history/micro-ops.ts';
 import type { Pair } from '../../history/operation.ts';
 import type { TracedEntry } from '../trace.ts';
 
@@ -28,7 +29,7 @@ export function describeSplit({ summary }: TracedEntry, operation: Pair | null):
   // parts.
   const parts = value.map(([name, ...rest]) => [name, ...rest.map((item) => JSON.stringify(item))].join(' '));
   const stored = summary.replace(/^txn /, '').split(', ');
-  const lacksWrite = parts.some((part) => !part.startsWith('r ') && !stored.includes(part));
+  const lacksWrite = parts.some((part, i) => !isRead(value[i]!) && !stored.includes(part));
   const isSplit = lacksWrite && stored.every((part) => parts.includes(part));
   return isSplit ? `, although that is only part of the transaction of client ${process}` : '';
 }

@@ -8,6 +8,7 @@ import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import { eventsOf } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
+import { isRead } from '../../history/micro-ops.ts';
 import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
 import { type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import type { AnomalyFocus } from '../../system/explanation.ts';
@@ -166,8 +167,8 @@ function keysWritten({ key, value }: Operation): readonly unknown[] {
   if (key !== undefined || !Array.isArray(value)) {
     return [key];
   }
-  // A transaction is a list of `[function, key, value]`, in which `r` is a read.
-  return value.flatMap((part: unknown) => (Array.isArray(part) && part[0] !== 'r' ? [part[1]] : []));
+  // A transaction is a list of `[function, key, value]`.
+  return value.flatMap((part: unknown) => (Array.isArray(part) && !isRead(part) ? [part[1]] : []));
 }
 
 /** The violation of a protocol invariant that an anomaly reports, or null for other anomalies. */

@@ -12,6 +12,7 @@ import { formatCount, formatDuration, plural, truncateText } from '../../base/fo
 import { quantile } from '../../base/numbers.ts';
 import { markKind } from '../../checker/findings.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { isPredicateRead } from '../../history/micro-ops.ts';
 import { indicesOf, nodeOf, type Operation, sessionOf } from '../../history/operation.ts';
 import { previewValue } from '../format.ts';
 import { type Content, type Html, html, scriptJson } from '../html.ts';
@@ -144,9 +145,9 @@ export function keysOf({ f, key, value }: Operation): string[] {
   if (f !== 'txn' || !Array.isArray(value)) {
     return key === undefined ? [] : [String(key)];
   }
-  // A transaction is a list of `[function, key, value]`.
+  // A transaction is a list of `[function, key, value]`, or `[function, predicate, result]`.
   return value
-    .filter((microOp) => Array.isArray(microOp) && microOp.length > 1)
+    .filter((microOp) => Array.isArray(microOp) && microOp.length > 1 && !isPredicateRead(microOp))
     .map(([, microKey]: unknown[]) => previewValue(microKey));
 }
 

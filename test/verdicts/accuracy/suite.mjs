@@ -49,6 +49,8 @@ const systems = [
   { is: 'broken', system: 'raft', bug: 'early-ack', foundBy: 'any' },
   { is: 'broken', system: 'raft', bug: 'half-applied', foundBy: 'any' },
   { is: 'broken', system: 'raft', bug: 'blind-retry' },
+  { is: 'correct', system: 'raft', workload: 'predicates', docker: true },
+  { is: 'broken', system: 'raft', bug: 'phantom', docker: true, foundBy: 'any' },
   { is: 'correct', system: 'raft', scenario: 'random', docker: true },
   { is: 'broken', system: 'raft', bug: 'stale-read', scenario: 'random', foundBy: 'random' },
   { is: 'correct', system: 'raft', scenario: 'sweep', docker: true },

@@ -25,7 +25,14 @@ import { sealedRecord } from './sealed/rows.mjs';
 import { thirdRecord } from './third/rows.mjs';
 import { unseenCases, unseenRecord } from './unseen/cases.mjs';
 
-const cases = [...etcdCases, ...libraryCases, ...controlCases, ...unseenCases, ...sealedRecord.cases, ...thirdRecord.cases].map((testCase) => ({
+const cases = [
+  ...etcdCases,
+  ...libraryCases,
+  ...controlCases,
+  ...unseenCases,
+  ...sealedRecord.cases,
+  ...thirdRecord.cases,
+].map((testCase) => ({
   ...testCase,
   backend: 'docker',
   seeds: [1],

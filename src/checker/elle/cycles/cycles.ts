@@ -8,14 +8,14 @@ import { abbreviate, formatList } from '../../../base/format.ts';
 import { type Budget, unlimited } from '../../budget.ts';
 import type { Anomaly } from '../../verdict.ts';
 import { type Analysis, explainTimeEdge, operationIndices, transactionId, txnName } from '../analysis.ts';
-import { withImplied } from '../anomalies.ts';
+import { withImplied, withPredicates } from '../anomalies.ts';
 import type { ResolvedOptions } from '../request.ts';
 import { markWriters } from '../transactions.ts';
 import { none } from '../versions.ts';
 import { findComponents, nodesOfComponents } from './components.ts';
 import { type CycleClass, cycleClasses, type Scope, withScope } from './cycle-classes.ts';
 import { CycleSearch, type CycleStep } from './cycle-search.ts';
-import { GraphBuilder, type Subgraph, subgraphExtractor } from './graph.ts';
+import { edgeKinds, filterEdges, GraphBuilder, type Subgraph, subgraphExtractor } from './graph.ts';
 import { addProcessOrder, addRealtimeOrder } from './time-order.ts';
 import { tryOrders, type UnreadOrder } from './unread-order.ts';
 
@@ -61,7 +61,7 @@ export function noCycles(dependencies: number): Cycles {
  *
  * G0, G1c, G-single, G-nonadjacent and G2-item are always searched for. Their special cases, such
  * as long-fork, are searched for only if the request covers the special case but not the general
- * one.
+ * one. Each scope is first searched without the rw edges of predicate reads, and then with them.
  */
 export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const { transactions } = analysis;
@@ -69,6 +69,9 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const estimatedEdges = 2 * transactions.owners.length + 3 * transactions.count;
   const builder = new GraphBuilder(transactions.count, estimatedEdges);
   analysis.addDependencies(builder);
+  const firstHelper = builder.nodeCount;
+  analysis.predicates?.addEdges(builder);
+  const helperEnd = builder.nodeCount;
   const dependencies = builder.edgeCount;
   if (scopes.includes('process')) {
     addProcessOrder(transactions, builder);
@@ -84,7 +87,7 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     transactionCount: transactions.count,
     keepParallelRw: forbidsOnlyRwCycles(forbidden),
   });
-  const finder = new CycleFinder(analysis, request);
+  const finder = new CycleFinder(analysis, request, (node) => node >= firstHelper && node < helperEnd);
   let largest = 0;
   for (const nodes of componentNodes) {
     const subgraph = extract(nodes);
@@ -103,8 +106,11 @@ class CycleFinder {
   readonly #budget: Budget;
   /** For each transaction, 1 if it writes anything. */
   readonly #isUpdate: Uint8Array;
+  /** Whether a node is a helper through which the rw edges of predicate reads lead. */
+  readonly #isPredicateHelper: (node: number) => boolean;
 
-  constructor(analysis: Analysis, request: CycleQuery) {
+  constructor(analysis: Analysis, request: CycleQuery, isPredicateHelper: (node: number) => boolean) {
+    this.#isPredicateHelper = isPredicateHelper;
     this.#analysis = analysis;
     this.#request = request;
     this.#budget = request.budget ?? unlimited;
@@ -162,13 +168,13 @@ class CycleFinder {
    */
   #cyclesIn(subgraph: Subgraph, order: UnreadOrder | null): Cycle[] {
     const { scopes, targets } = this.#request;
-    const searchFor = this.#prepareSearches(subgraph, order);
+    const searches = this.#searchesIn(subgraph, order);
     let implied = new Set<string>();
     const cycles: Cycle[] = [];
 
     for (const scope of scopes) {
-      for (const cycleClass of cycleClasses) {
-        const kind = withScope(cycleClass.name, scope);
+      for (const { name, cycleClass, searchFor } of searches) {
+        const kind = withScope(name, scope);
         if (implied.has(kind) || !shouldSearch(cycleClass, scope, targets)) {
           continue;
         }
@@ -182,6 +188,24 @@ class CycleFinder {
       }
     }
     return cycles;
+  }
+
+  /** Returns the classes of cycles to search for, most severe first, with their anomalies. */
+  #searchesIn(subgraph: Subgraph, order: UnreadOrder | null) {
+    const { graph, nodes } = subgraph;
+    const searchFor = this.#prepareSearches(subgraph, order);
+    const searches = cycleClasses.map((cycleClass) => ({ name: cycleClass.name, cycleClass, searchFor }));
+    if (!nodes.some(this.#isPredicateHelper)) {
+      return searches;
+    }
+    const itemGraph = filterEdges(graph, (_, from) => !this.#isPredicateHelper(nodes[from]!));
+    const searchItemsFor = this.#prepareSearches({ ...subgraph, graph: itemGraph }, order);
+    return [
+      ...searches.map((search) => ({ ...search, searchFor: searchItemsFor })),
+      ...searches
+        .filter(({ cycleClass }) => cycleClass.anchor === edgeKinds.rw && cycleClass.superset === null)
+        .map((search) => ({ ...search, name: withPredicates(search.name) })),
+    ];
   }
 
   /**

@@ -82,6 +82,10 @@ export class GraphBuilder {
     this.#edges.push(packEdge(target, kind));
   }
 
+  get nodeCount(): number {
+    return this.#nodes;
+  }
+
   get edgeCount(): number {
     return this.#edges.length;
   }

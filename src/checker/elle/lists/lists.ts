@@ -1,6 +1,5 @@
 import { IntList } from '../../../base/int-list.ts';
-import { InvalidValueError } from '../transactions.ts';
-import { none, toValue, type Value, type Versions } from '../versions.ts';
+import { InvalidValueError, none, toValue, type Value, type Versions } from '../versions.ts';
 
 /**
  * A *chain* is a stored list that represents one read of a key, and also all reads of that key that

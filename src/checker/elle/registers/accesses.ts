@@ -16,6 +16,10 @@ import { none } from '../versions.ts';
  * A *state* is anything that a key can hold: a written value (a version) or the key's initial
  * value. With V versions in total, states 0 to V - 1 are the versions, and state V + k is the
  * initial state of key k.
+ *
+ * A *marker* is one more key, which only the writer of some version writes. To read it says whether
+ * that write was visible, and nothing else. Markers come after the history's keys, and their
+ * versions after the history's.
  */
 export interface Accesses {
   readonly transactionCount: number;
@@ -38,6 +42,17 @@ export interface Accesses {
   readonly writers: Int32Array;
   readonly keys: Int32Array;
   readonly keyCount: number;
+  /** The indexes of the `reads` that are rows of the same predicate read as the one before. */
+  readonly simultaneous?: ReadonlySet<number>;
+}
+
+/** What a predicate read shows about a row that it did not return. */
+export interface InferredRead {
+  readonly transaction: number;
+  readonly key: number;
+  /** It saw the `version` (`read`), that or a later one (`wr`), or an earlier one (`rw`). */
+  readonly relation: 'read' | 'wr' | 'rw';
+  readonly version: number;
 }
 
 /** Returns the state of `key` that a read returned. `version` is `none` for the initial value. */
@@ -50,15 +65,24 @@ export function stateOf({ versions }: Transactions, key: number, version: number
  * ignore because several transactions may have written the same value to them. A transaction with
  * an unknown outcome is included only if another transaction read from it; otherwise it cannot
  * affect the result. `intermediate` is 1 for each write that its own transaction later overwrites.
+ * `inferred` are further reads, sorted by transaction.
  */
 export function extractAccesses(
   transactions: Transactions,
   intermediate: Uint8Array,
   isExcluded: (key: number) => boolean,
+  inferred: readonly InferredRead[] = [],
 ): Accesses {
   const { versions, owners } = transactions;
-  const { keyCount } = versions;
-  const keys = new Int32Array(versions.count + keyCount);
+  const markers = new Map<number, number>();
+  for (const { relation, version } of inferred) {
+    if (relation !== 'read') {
+      markers.getOrInsert(version, markers.size);
+    }
+  }
+  const firstInitial = versions.count + markers.size;
+  const keyCount = versions.keyCount + markers.size;
+  const keys = new Int32Array(firstInitial + keyCount);
   const writers = new Int32Array(keys.length).fill(none);
   for (let version = 0; version < versions.count; version++) {
     const key = versions.keys.at(version);
@@ -68,22 +92,42 @@ export function extractAccesses(
       writers[version] = owners[mop]!;
     }
   }
-  for (let key = 0; key < keyCount; key++) {
-    keys[stateOf(transactions, key, none)] = key;
+  for (const [version, marker] of markers) {
+    keys[versions.count + marker] = versions.keyCount + marker;
+    writers[versions.count + marker] = writers[version]!;
   }
+  for (let key = 0; key < keyCount; key++) {
+    keys[firstInitial + key] = key;
+  }
+  const stateRead = ({ key, relation, version }: InferredRead): number => {
+    if (relation === 'read') {
+      return version === none ? firstInitial + key : version;
+    }
+    return markers.get(version)! + (relation === 'wr' ? versions.count : firstInitial + versions.keyCount);
+  };
 
-  const { starts: readStarts, members: reads } = externalReads(transactions, writers, isExcluded);
-  const { starts: writeStarts, members: writes } = installedWrites(transactions, writers, reads);
-  return { transactionCount: transactions.count, readStarts, reads, writeStarts, writes, writers, keys, keyCount };
+  const states = { writers, keys, keyCount };
+  const reads = externalReads(transactions, states, isExcluded, { inferred, stateRead });
+  const { starts: writeStarts, members: writes } = installedWrites(transactions, states, reads.reads);
+  return { transactionCount: transactions.count, ...reads, writeStarts, writes, ...states };
 }
+
+type States = Pick<Accesses, 'writers' | 'keys' | 'keyCount'>;
 
 /** Returns, for each transaction, the states that it read and did not write itself. */
 function externalReads(
   transactions: Transactions,
-  writers: Int32Array,
+  { writers, keyCount }: States,
   isExcluded: (key: number) => boolean,
-): IntGroups {
-  const { count, starts, owners, writes: isWrite, keys, operands, versions } = transactions;
+  { inferred, stateRead }: { readonly inferred: readonly InferredRead[]; stateRead(read: InferredRead): number },
+): Pick<Accesses, 'readStarts' | 'reads' | 'simultaneous'> {
+  const { count, starts, owners, writes: isWrite, keys, operands, versions, predicateReads } = transactions;
+  const firstInitial = writers.length - keyCount;
+  const simultaneous = new Set<number>();
+  let nextInferred = 0;
+  /** The first predicate read that ends after the current micro-operation. */
+  let statement = 0;
+  let lastMop = none;
   const readStarts = new Int32Array(count + 1);
   const reads = new IntList(owners.length);
   const writtenBy = new Int32Array(versions.keyCount).fill(none);
@@ -102,19 +146,34 @@ function externalReads(
       // intermediate or never-written values are reported as separate anomalies.
       const isKnown = version === none || (writer !== none && writer !== transaction);
       if (isKnown && writtenBy[key] !== transaction && !isExcluded(key)) {
-        reads.push(stateOf(transactions, key, version));
+        while (statement < predicateReads.length && predicateReads[statement]!.end <= mop) {
+          statement++;
+        }
+        if (statement < predicateReads.length && predicateReads[statement]!.start <= lastMop) {
+          simultaneous.add(reads.length);
+        }
+        lastMop = mop;
+        reads.push(version === none ? firstInitial + key : version);
       }
+    }
+    while (inferred[nextInferred]?.transaction === transaction) {
+      reads.push(stateRead(inferred[nextInferred++]!));
     }
     readStarts[transaction + 1] = reads.length;
   }
-  return { starts: readStarts, members: reads.view() };
+  return { readStarts, reads: reads.view(), simultaneous };
 }
 
 /**
  * Returns, for each transaction that committed or was read from, its final writes, sorted by key.
  */
-function installedWrites(transactions: Transactions, writers: Int32Array, reads: Int32Array): IntGroups {
-  const { count, versions } = transactions;
+function installedWrites(
+  transactions: Transactions,
+  { writers, keys, keyCount }: States,
+  reads: Int32Array,
+): IntGroups {
+  const { count } = transactions;
+  const versionCount = writers.length - keyCount;
   const wasRead = new Uint8Array(count);
   for (let i = 0; i < reads.length; i++) {
     const writer = writers[reads[i]!]!;
@@ -123,8 +182,8 @@ function installedWrites(transactions: Transactions, writers: Int32Array, reads:
     }
   }
 
-  const installed = new IntList(versions.count);
-  for (let version = 0; version < versions.count; version++) {
+  const installed = new IntList(versionCount);
+  for (let version = 0; version < versionCount; version++) {
     const writer = writers[version]!;
     if (writer !== none && (isCommitted(transactions, writer) || wasRead[writer] === 1)) {
       installed.push(version);
@@ -133,8 +192,8 @@ function installedWrites(transactions: Transactions, writers: Int32Array, reads:
 
   // Grouping keeps the order, so after grouping by key and then by writer, each writer's versions
   // are sorted by key.
-  const installedKeys = installed.view().map((version) => versions.keys.at(version));
-  const byKey = groupInts(versions.keyCount, installedKeys, installed.view()).members;
+  const installedKeys = installed.view().map((version) => keys[version]!);
+  const byKey = groupInts(keyCount, installedKeys, installed.view()).members;
   const installers = byKey.map((version) => writers[version]!);
   return groupInts(count, installers, byKey);
 }

@@ -2,7 +2,7 @@ import { abbreviate, formatList } from '../../../base/format.ts';
 import { explainTimeEdge, txnName } from '../analysis.ts';
 import { edgeKinds } from '../cycles/graph.ts';
 import type { Transactions } from '../transactions.ts';
-import { none } from '../versions.ts';
+import { none, type Versions } from '../versions.ts';
 import type { Inference } from './cycle-edges.ts';
 
 /**
@@ -21,12 +21,15 @@ const maxListed = 3;
  * `proof` is a path of dependent transactions from the writer of the older value to `reader`, which
  * read the newer one. If `reader` is `none`, the path ends at the writer of the newer value.
  * `proof` is null if the opposite order was ruled out because it leads to a cycle.
+ *
+ * `unreturned` says what the reader saw, if it was a predicate read that did not return the row.
  */
 export function explainInference(
   transactions: Transactions,
   { from, to }: { readonly from: number; readonly to: number },
   { kind, before: olderId, after: newerId, reader, proof }: Inference,
   explainWr: (from: number, to: number) => string | null,
+  unreturned: string | null,
 ): string {
   const { versions } = transactions;
   const name = (transaction: number): string => txnName(transactions, transaction);
@@ -44,13 +47,23 @@ export function explainInference(
       ? `writing ${newer} before ${older} would create a dependency cycle`
       : explainPath(transactions, proof, explainWr);
 
+  if (unreturned !== null && kind === edgeKinds.rw) {
+    return isWritten ? `${unreturned}, after ${older} (${cause})` : unreturned;
+  }
+  const overwrite = versions.absences.has(newerId) ? 'deleted it' : `wrote ${newer}`;
   if (kind === edgeKinds.rw) {
     return isWritten
-      ? `${first} read ${key} = ${older}, before ${second} wrote ${newer} (${cause})`
-      : `${first} read the initial value of ${key} and so did not see ${second}'s write of ${newer}`;
+      ? `${first} read ${key} = ${older}, before ${second} ${overwrite} (${cause})`
+      : `${first} read the initial value of ${key} and so did not see ${second}'s ${describeChange(versions, newerId)}`;
   }
-  const evidence = reader === none ? '' : `: ${name(reader)} read ${newer} after ${older} was written`;
-  return `${first} wrote ${key} = ${older} before ${second} wrote ${newer}${evidence} (${cause})`;
+  const sighting = () => unreturned ?? `${name(reader)} read ${newer} after ${older} was written`;
+  const evidence = reader === none ? '' : `: ${sighting()}`;
+  return `${first} wrote ${key} = ${older} before ${second} ${overwrite}${evidence} (${cause})`;
+}
+
+/** Such as `write of 5`, or `delete`. */
+export function describeChange(versions: Versions, version: number): string {
+  return versions.absences.has(version) ? 'delete' : `write of ${versions.format(version)}`;
 }
 
 /**

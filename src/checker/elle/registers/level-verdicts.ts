@@ -6,6 +6,8 @@
 // also respects process order or real-time order. The scope `data` respects neither.
 
 import type { OrderVerdict } from '../analysis.ts';
+import { allowsPhantoms, withPredicates } from '../anomalies.ts';
+import { type View, viewOf } from '../predicates/views.ts';
 import type { CycleEdge } from './cycle-edges.ts';
 import type { IsolationChecker, IsolationLevel } from './levels.ts';
 import type { OrderDecision, SearchBudget } from './order-search.ts';
@@ -25,7 +27,7 @@ export interface Violation {
  */
 export function decideLevels(
   names: readonly string[],
-  levels: IsolationChecker,
+  checkerOf: (view: View) => IsolationChecker,
   budget: SearchBudget,
   toVerdict: (violation: Violation) => OrderVerdict,
 ): OrderVerdict {
@@ -34,8 +36,9 @@ export function decideLevels(
 
   // Try strict serializability first: most histories satisfy it, it is quick to prove, and it
   // implies all other levels.
-  if (allBounds.some((bounds) => bounds !== null && needsSearch(bounds.holdsIf)) && levels.isStrict(budget)) {
-    return { kind: 'holds', isSerial: true, dependencies: levels.dependencies };
+  const all = checkerOf('all');
+  if (allBounds.some((bounds) => bounds !== null && needsSearch(bounds.holdsIf)) && all.isStrict(budget)) {
+    return { kind: 'holds', isSerial: true, dependencies: all.dependencies };
   }
 
   let undecided: OrderVerdict | null = null;
@@ -46,39 +49,54 @@ export function decideLevels(
     }
 
     const { holdsIf, failsIf } = bounds;
-    const decision = levels.decide(holdsIf, budget);
+    const decide: Decide = (level) => checkerOf(viewOf(name, level)).decide(level, budget);
+    const decision = decide(holdsIf);
     if (decision.kind === 'holds') {
       continue;
     }
 
     if (failsIf !== null) {
-      const weakerDecision = failsIf.rule === holdsIf.rule ? decision : levels.decide(failsIf, budget);
+      const weakerDecision = failsIf.rule === holdsIf.rule ? decision : decide(failsIf);
       if (weakerDecision.kind === 'violated') {
-        // Report the cycle that proves the violation. If none was returned, the dependency graph
-        // itself has a cycle, and the separate cycle search reports it.
-        const { cycle } = weakerDecision;
-        return cycle === null
-          ? { kind: 'violated', anomaly: null }
-          : toVerdict(classifyViolation(failsIf, cycle, levels, budget));
+        const [items, checker] = [checkerOf('items'), checkerOf(viewOf(name, failsIf))];
+        const decideItems: Decide = (level) => items.decide(level, budget);
+        // Predicate reads are blamed only if the history does not violate the level without them.
+        const ofItems = checker === items ? weakerDecision : decideItems(failsIf);
+        const violation =
+          ofItems.kind === 'violated'
+            ? ofItems.cycle && classifyViolation(failsIf, ofItems.cycle, decideItems)
+            : classifyInferred(name, failsIf, weakerDecision.cycle ?? checker.cycleOfReads(failsIf.scope), decide);
+        // Without a cycle that proves the violation, the dependency graph itself has a cycle, and
+        // the separate cycle search reports it.
+        return violation === null ? { kind: 'violated', anomaly: null } : toVerdict(violation);
       }
     }
     undecided ??= { kind: 'undecided', reason: undecidedReason(name, decision) };
   }
 
-  const isSerial = names.length > 0 && allBounds.every((bounds) => bounds?.holdsIf.rule === 'serial');
-  return undecided ?? { kind: 'holds', isSerial, dependencies: levels.dependencies };
+  const isSerial =
+    names.length > 0 &&
+    allBounds.every(
+      (bounds, i) => bounds?.holdsIf.rule === 'serial' && checkerOf(viewOf(names[i]!, bounds.holdsIf)) === all,
+    );
+  return undecided ?? { kind: 'holds', isSerial, dependencies: all.dependencies };
+}
+
+type Decide = (level: IsolationLevel) => OrderDecision;
+
+/** Like `classifyViolation`, for a cycle that needs what predicate reads did not return. */
+function classifyInferred(name: string, level: IsolationLevel, cycle: readonly CycleEdge[] | null, decide: Decide) {
+  const violation = cycle && classifyViolation(level, cycle, decide);
+  return violation === null || allowsPhantoms(name)
+    ? violation
+    : { ...violation, kind: withPredicates(violation.kind) };
 }
 
 /**
  * Chooses the anomaly name for a violation of `level`. If the history also violates a weaker level,
  * that is the more serious finding, so the weaker level's anomaly is reported instead.
  */
-function classifyViolation(
-  level: IsolationLevel,
-  cycle: readonly CycleEdge[],
-  levels: IsolationChecker,
-  budget: SearchBudget,
-): Violation {
+function classifyViolation(level: IsolationLevel, cycle: readonly CycleEdge[], decide: Decide): Violation {
   const weaker: IsolationLevel[] = [];
   // Try read atomic, except for monotonic atomic view and cursor stability, which do not imply it.
   if (level.rule !== 'monotonic' && level.rule !== 'cursor') {
@@ -89,7 +107,7 @@ function classifyViolation(
   }
 
   for (const other of weaker) {
-    const decision = levels.decide(other, budget);
+    const decision = decide(other);
     if (decision.kind === 'violated' && decision.cycle !== null) {
       return { kind: weakestAnomalyOf(other), cycle: decision.cycle };
     }
@@ -100,7 +118,7 @@ function classifyViolation(
   // the level that forbids G-single.
   const singleRwLevel: IsolationLevel = { rule: 'parallel', scope: level.scope };
   const isSingle = cycle.filter(({ kind }) => kind === 'rw').length === 1;
-  const reportedLevel = isSingle && levels.decide(singleRwLevel, budget).kind === 'violated' ? singleRwLevel : level;
+  const reportedLevel = isSingle && decide(singleRwLevel).kind === 'violated' ? singleRwLevel : level;
   return { kind: weakestAnomalyOf(reportedLevel), cycle };
 }
 

@@ -23,6 +23,7 @@ import {
   type Edge,
   edgeKinds,
   filterEdges,
+  forEachEdge,
   type Graph,
   GraphBuilder,
   shortestPath,
@@ -33,7 +34,7 @@ import { outcomes, type Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
 import { type Accesses, updatesOnly } from './accesses.ts';
 import { causalOrders } from './causal-orders.ts';
-import { type InferredEdge, toCycleEdges } from './cycle-edges.ts';
+import { type CycleEdge, type InferredEdge, toCycleEdges } from './cycle-edges.ts';
 import { buildEventGraph, type EventGraph, type OrderRule } from './events.ts';
 import { closestOrder, initialOrder, topologicalSort } from './initial-order.ts';
 import { type OrderDecision, OrderSearch, type SearchBudget } from './order-search.ts';
@@ -156,6 +157,16 @@ export class IsolationChecker {
         return this.#checkCausal(graph, scope, budget, causality);
       }
     }
+  }
+
+  /** Returns a cycle that the reads close without any inferred order of writes, or null. */
+  cycleOfReads(scope: Scope): readonly CycleEdge[] | null {
+    const graph = this.#graphOf(scope);
+    const reads: Edge[] = [];
+    forEachEdge(graph, (from, to, kind) => kind === edgeKinds.wr && reads.push({ from, to, kind }));
+    const cycle = shortCycleThrough(graph, reads);
+    const events = buildEventGraph('serial', this.#accesses, this.#transactions.count, graph);
+    return cycle && toCycleEdges(events, cycle, [], () => graph);
   }
 
   /**

@@ -84,6 +84,8 @@ class DirectInference {
    * For each writer, the last reader that was compared with it, so that no pair is compared twice.
    */
   readonly #lastReader: Int32Array;
+  /** The last result of `#firstAfter`, which is asked about ascending reads. */
+  #statementEnd = 0;
 
   constructor(axiom: DirectAxiom, accesses: Accesses) {
     this.#axiom = axiom;
@@ -115,7 +117,7 @@ class DirectInference {
       const writer = writers[state]!;
       if (writer !== none && this.#lastReader[writer] !== reader) {
         this.#lastReader[writer] = reader;
-        const knownSince = this.#axiom === 'monotonic' ? read : start;
+        const knownSince = this.#axiom === 'monotonic' ? this.#firstAfter(read) : start;
         this.#compareWithWriter(reader, writer, knownSince);
       }
     }
@@ -124,6 +126,17 @@ class DirectInference {
     for (let read = start; read < end; read++) {
       this.#lastRead[this.#keyOf(read)] = none;
     }
+  }
+
+  /** Returns the first read that follows `read` in time. The rows of one result have no order. */
+  #firstAfter(read: number): number {
+    if (read >= this.#statementEnd) {
+      this.#statementEnd = read + 1;
+      while (this.#accesses.simultaneous?.has(this.#statementEnd)) {
+        this.#statementEnd++;
+      }
+    }
+    return this.#statementEnd;
   }
 
   /**

@@ -54,7 +54,7 @@ class RegisterScan {
     const { owners, writes, keys, operands, versions } = transactions;
     for (let mop = 0; mop < owners.length; mop++) {
       const version = operands[mop]!;
-      if (writes[mop] === 1 || version === none || this.#isAmbiguous(keys[mop]!)) {
+      if (writes[mop] === 1 || version === none || versions.absences.has(version) || this.#isAmbiguous(keys[mop]!)) {
         continue;
       }
 
@@ -131,6 +131,10 @@ class RegisterScan {
           continue;
         }
         reportedKinds.add(kind);
+        if (isOwnWrite && this.#transactions.versions.absences.has(expected)) {
+          this.#reportUndeleted(mop);
+          continue;
+        }
         const verb = isOwnWrite ? 'written' : 'read';
         this.#reportRead(
           kind,
@@ -140,6 +144,17 @@ class RegisterScan {
         );
       }
     }
+  }
+
+  #reportUndeleted(read: number): void {
+    const transactions = this.#transactions;
+    const reader = transactions.owners[read]!;
+    const key = transactions.versions.formatKey(transactions.keys[read]!);
+    this.#report('missed-own-write', reader, () => ({
+      sentence: `${txnName(transactions, reader)} found row ${key}, although it had deleted it itself.`,
+      operations: operationIndices(transactions, [reader]),
+      details: { key },
+    }));
   }
 
   /** Reports future-read if the transaction read a value that it only wrote later. */

@@ -64,7 +64,9 @@ const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, f
   G1c: 'committed',
   G1: 'committed',
   'G-single': 'parallel',
+  'G-single-item': 'parallel',
   'G-nonadjacent': 'snapshot',
+  'G-nonadjacent-item': 'snapshot',
   'G2-item': 'serial',
   G2: 'serial',
 };
@@ -109,7 +111,10 @@ export function levelBoundsFor(name: string): LevelBounds | null {
  * Splits a name such as `strong-serializable` or `G1c-process` into its plain name and its scope.
  */
 function splitScope(name: string): { readonly base: string; readonly scope: Scope } {
-  const base = name.replace(/^strong-(session-)?/, '').replace(/-(process|realtime)$/, '');
+  const base = name
+    .replace(/^strong-(session-)?/, '')
+    .replace(/-(process|realtime)$/, '')
+    .replace(/-predicate$/, '');
   if (name.startsWith('strong-session-') || name.endsWith('-process')) {
     return { base, scope: 'process' };
   }

@@ -7,7 +7,9 @@
 // `none` stands for a key's initial value. In place of a transaction or a mop, `none` means that
 // there is no such thing.
 
+import { UsageError } from '../../../base/errors.ts';
 import { sumOf } from '../../../base/numbers.ts';
+import { isRecord } from '../../../base/value-checks.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { initialAt } from '../../linearizability/model.ts';
 import {
@@ -17,18 +19,26 @@ import {
   type ReportAnomaly,
   type SearchEffort,
   txnName,
+  type UnreturnedRow,
   writerOf,
 } from '../analysis.ts';
 import type { CycleStep } from '../cycles/cycle-search.ts';
 import { describeCycle } from '../cycles/cycles.ts';
 import { edgeKinds, type GraphBuilder } from '../cycles/graph.ts';
 import type { UnreadWriters } from '../cycles/unread-order.ts';
+import { KnownOrder } from '../predicates/bounds.ts';
+import type { Rows } from '../predicates/clues.ts';
+import { PredicateInference } from '../predicates/inference.ts';
+import { collectPredicateReads } from '../predicates/nil-reads.ts';
+import type { PredicateRead } from '../predicates/predicate-reads.ts';
+import { Table } from '../predicates/table.ts';
+import type { View } from '../predicates/views.ts';
 import type { ResolvedOptions } from '../request.ts';
 import { intermediateWrites, type OperandParser, readTransactions, type Transactions } from '../transactions.ts';
 import { none, toValue, type Value, type Versions } from '../versions.ts';
 import { extractAccesses, stateOf } from './accesses.ts';
-import type { CycleEdge } from './cycle-edges.ts';
-import { explainInference } from './inferred-reasons.ts';
+import type { CycleEdge, Inference } from './cycle-edges.ts';
+import { describeChange, explainInference } from './inferred-reasons.ts';
 import { decideLevels } from './level-verdicts.ts';
 import { IsolationChecker } from './levels.ts';
 import { reportRegisterAnomalies } from './register-anomalies.ts';
@@ -48,15 +58,40 @@ type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
  * every key, or an object that maps each key to its own. Nil always counts as an initial value too.
  * Reads of that value stay marked, so only the last call may pass one.
  */
-export function analyzeRegisters(history: Iterable<Operation>): (initialValue: unknown) => Analysis {
+export function analyzeRegisters(
+  history: Iterable<Operation>,
+  isExcerpt = false,
+): (initialValue: unknown, isGuess: boolean) => Analysis {
   const transactions = readTransactions(history, registerOpParser);
-  return (initialValue) => {
-    const initial = initialValues(initialValue, transactions.versions);
+  const predicateReads = collectPredicateReads(transactions);
+  const { versions, initialRows } = transactions;
+  return (initialValue, isGuess) => {
+    if (initialRows !== null && initialValue !== undefined) {
+      throw new UsageError(
+        'bad-option',
+        'the init of this history gives the rows at the start, and so does --initial',
+        {
+          remedy: 'Remove one of them.',
+        },
+      );
+    }
+    // A predicate also concerns the rows that no transaction names.
+    for (const name of predicateReads.length > 0 && isRecord(initialValue) ? Object.keys(initialValue) : []) {
+      versions.keyNamed(name);
+    }
+    const initial = initialRows === null ? initialValues(initialValue, versions) : valuesOf(initialRows, versions);
     if (initial.length > 0) {
       markInitialReads(transactions, initial);
     }
-    return new RegisterAnalysis(transactions, initial);
+    // Neither a guess nor one value for every key says which keys there are.
+    const isStartKnown = !isGuess && (initialRows !== null || initialValue === null || isRecord(initialValue));
+    return new RegisterAnalysis(transactions, initial, { reads: predicateReads, isStartKnown, isExcerpt });
   };
+}
+
+function valuesOf(rows: readonly number[], versions: Versions): readonly (Value | undefined)[] {
+  const values = new Map(rows.map((version) => [versions.keys.at(version), versions.values[version]]));
+  return versions.keyValues.map((_, key) => values.get(key));
 }
 
 /**
@@ -111,6 +146,7 @@ const maxSteps = 5e8;
 
 class RegisterAnalysis implements Analysis {
   readonly transactions: Transactions;
+  readonly predicates: PredicateInference | undefined;
   /** Only list histories need a graph of single mops. Registers use `searchOrder` instead. */
   readonly toOperationGraph = null;
   /** The order that the database's revisions give. Empty if it reports none. */
@@ -130,7 +166,7 @@ class RegisterAnalysis implements Analysis {
    */
   readonly #ambiguous: Uint8Array;
   /** Created by the first `searchOrder`, and kept so that the next one resumes its searches. */
-  #isolationChecker: IsolationChecker | null = null;
+  readonly #checkers = new Map<View, IsolationChecker>();
   /**
    * Each key's version order, assuming that a write replaces the version that its transaction read.
    */
@@ -138,7 +174,11 @@ class RegisterAnalysis implements Analysis {
   /** The cycle whose edges `explainEdge` is currently explaining. */
   #reportedCycle: readonly CycleEdge[] = [];
 
-  constructor(transactions: Transactions, initial: readonly (Value | undefined)[]) {
+  constructor(
+    transactions: Transactions,
+    initial: readonly (Value | undefined)[],
+    { reads, ...start }: { readonly reads: readonly PredicateRead[] } & Pick<Rows, 'isStartKnown' | 'isExcerpt'>,
+  ) {
     this.transactions = transactions;
     const { edges, mismatches } = revisionOrder(transactions);
     this.#revisionOrder = edges;
@@ -159,10 +199,22 @@ class RegisterAnalysis implements Analysis {
     for (const key of [...versions.ambiguous.keys(), ...this.#rewrittenInitials.keys()]) {
       this.#ambiguous[key] = 1;
     }
+
+    if (reads.length > 0) {
+      const table = new Table(transactions, initial, this.#intermediate);
+      const rows = { transactions, table, ...start, isAmbiguous: this.#isAmbiguous };
+      this.predicates = new PredicateInference(reads, rows, new KnownOrder(this.#knownOrder));
+    }
+  }
+
+  get #knownOrder(): VersionOrder {
+    this.#replacements ??= knownVersionOrder(this.transactions, this.#revisionOrder);
+    return this.#replacements;
   }
 
   report(report: ReportAnomaly): void {
     reportRegisterAnomalies(this.transactions, this.#intermediate, this.#isAmbiguous, report);
+    this.predicates?.report(report);
     for (const mismatch of this.#mismatches) {
       report('version-mismatch', this.transactions.owners[mismatch.second.mop]!, () =>
         describeMismatch(this.transactions, mismatch),
@@ -185,14 +237,24 @@ class RegisterAnalysis implements Analysis {
    * the database's revisions say so, or if transactions that each read the key and then wrote it
    * lead from A to B.
    */
-  survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
-    if (this.#isAmbiguous(key)) {
+  survivalPredicate(
+    key: number,
+    reads: readonly number[],
+    unreturned: readonly UnreturnedRow[],
+  ): ((version: number) => boolean) | null {
+    if (this.#isAmbiguous(key) || this.predicates?.isOverLimit) {
       return null;
     }
     const { operands, versions } = this.transactions;
-    this.#replacements ??= knownVersionOrder(this.transactions, this.#revisionOrder);
-    const finalVersions = new Set(reads.map((mop) => operands[mop]!));
-    const isNewerThanFinalReads = followsAll(finalVersions, none, this.#replacements.get(key) ?? []);
+    const finalVersions = new Set([
+      // A read that found no row is among `unreturned`, with the versions that it may have seen.
+      ...reads.map((mop) => operands[mop]!).filter((version) => !versions.absences.has(version)),
+      ...unreturned.flatMap(({ possible }) => possible),
+    ]);
+    if (unreturned.length === 0 && reads.some((mop) => versions.absences.has(operands[mop]!))) {
+      return null;
+    }
+    const isNewerThanFinalReads = followsAll(finalVersions, none, this.#knownOrder.get(key) ?? []);
     // An intermediate write was replaced by its own transaction, so it cannot be lost.
     return (version) => this.#intermediate[versions.writers.at(version)] === 1 || !isNewerThanFinalReads(version);
   }
@@ -272,14 +334,9 @@ class RegisterAnalysis implements Analysis {
    * key is excluded if several transactions may have written the same value to it.
    */
   searchOrder({ names, budget }: ResolvedOptions, effort: SearchEffort): OrderVerdict {
-    this.#isolationChecker ??= new IsolationChecker(
-      this.transactions,
-      extractAccesses(this.transactions, this.#intermediate, this.#isAmbiguous),
-      [...this.#revisionOrder.values()].flat(),
-    );
     const steps = effort === 'quick' ? quickStepsPerOp * this.transactions.owners.length : maxSteps;
     const limits = { steps, deadlineReached: () => budget.deadlineReached() };
-    return decideLevels(names, this.#isolationChecker, limits, ({ kind, cycle }) => {
+    return decideLevels(names, this.#checkerOf, limits, ({ kind, cycle }) => {
       // `describeCycle` calls `explainEdge`, which needs to know how each edge was inferred.
       this.#reportedCycle = cycle;
       const anomaly = { kind, ...describeCycle(this, { kind, steps: cycle, component: cycle.length }) };
@@ -287,13 +344,37 @@ class RegisterAnalysis implements Analysis {
     });
   }
 
+  /** Without predicate reads, all views are one. */
+  readonly #checkerOf = (view: View): IsolationChecker =>
+    this.#checkers.getOrInsertComputed(this.predicates === undefined ? 'items' : view, () => {
+      const inferred = this.predicates?.inferredReads(view);
+      const accesses = extractAccesses(this.transactions, this.#intermediate, this.#isAmbiguous, inferred);
+      return new IsolationChecker(this.transactions, accesses, [...this.#revisionOrder.values()].flat());
+    });
+
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
     const link = this.#reportedCycle.find((edge) => edge.from === from && edge.to === to && edge.kind === kind);
-    if (link?.inferred) {
-      const explainWr = (writer: number, reader: number): string | null => this.#explainDataEdge(writer, reader, 'wr');
-      return explainInference(this.transactions, link, link.inferred, explainWr);
+    // An inference that is not about a version is about a marker, which stands for a certain edge.
+    if (link?.inferred && link.inferred.after < this.transactions.versions.count) {
+      const explainWr = (writer: number, reader: number): string | null => this.#explainKnown(writer, reader, 'wr');
+      return explainInference(
+        this.transactions,
+        link,
+        link.inferred,
+        explainWr,
+        this.#explainUnreturned(link.inferred),
+      );
     }
-    return this.#explainDataEdge(from, to, kind);
+    return this.#explainKnown(from, to, kind);
+  }
+
+  #explainUnreturned({ reader, after, kind }: Inference): string | null {
+    return this.predicates?.explainState(reader, after, kind === edgeKinds.rw ? 'rw' : 'wr') ?? null;
+  }
+
+  #explainKnown(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
+    const reason = this.#explainDataEdge(from, to, kind);
+    return reason ?? (kind === 'ww' ? null : (this.predicates?.explainEdge(from, to, kind) ?? null));
   }
 
   /** Looks for a micro-operation in each of the two transactions that together cause the edge. */
@@ -332,7 +413,9 @@ class RegisterAnalysis implements Analysis {
       const { key, value } = this.transactions.versions.labels(version);
       return `${value} was written to ${key}, but is also its initial value, so reads of it are ambiguous`;
     });
-    return [...rewritten, ...describeAmbiguities(this.transactions, 'written')];
+    const limit = 'the predicate reads concern too many rows to check them all; restrict them to ranges of keys';
+    const ambiguities = [...rewritten, ...describeAmbiguities(this.transactions, 'written')];
+    return this.predicates?.isOverLimit ? [limit] : ambiguities;
   }
 
   get stats(): Readonly<Record<string, unknown>> {
@@ -390,7 +473,7 @@ class RegisterAnalysis implements Analysis {
     if (version === none) {
       return kind === 'ww'
         ? null
-        : `${first} read the initial value of ${name} and so did not see ${second}'s write of ${value}`;
+        : `${first} read the initial value of ${name} and so did not see ${second}'s ${describeChange(this.transactions.versions, next)}`;
     }
 
     // A ww edge starts at the version's installer, and an rw edge at any other reader.

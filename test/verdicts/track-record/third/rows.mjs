@@ -16,8 +16,8 @@ const hasOldDatabase = (log) => log.includes('failed to recover v3 backend from 
 
 /** Whether a defragmentation and the installation of a snapshot were under way at the same time. */
 const hasOverlap = (log) =>
-  /"defragmenting"(?:(?!"finished defragmenting directory")[^])*?"appl(?:ying|ied) snapshot"/.test(log) ||
-  /"applying snapshot"(?:(?!"applied snapshot")[^])*?"defragmenting"/.test(log);
+  /"defragmenting"(?:(?!"finished defragmenting directory").)*?"appl(?:ying|ied) snapshot"/s.test(log) ||
+  /"applying snapshot"(?:(?!"applied snapshot").)*?"defragmenting"/s.test(log);
 
 const rows = [
   { ticket: '14382', find: outOfReach, miss: 'Out of reach. The module never lists alarms.' },
@@ -26,8 +26,10 @@ const rows = [
     ticket: '20271',
     find: (run) =>
       findStart(run, (log, node) => {
-        const isDamaged = hasOldDatabase(run.logOf(node)) || /^panic: [^]*bbolt/m.test(run.logOf(node));
-        return hasOverlap(log) && (isDamaged || isInconsistent(run)) && `${node} defragmented while it installed a snapshot`;
+        const isDamaged = hasOldDatabase(run.logOf(node)) || /^panic: .*bbolt/ms.test(run.logOf(node));
+        return (
+          hasOverlap(log) && (isDamaged || isInconsistent(run)) && `${node} defragmented while it installed a snapshot`
+        );
       }),
   },
   {
@@ -48,7 +50,7 @@ const rows = [
       findStart(
         run,
         (log, node) =>
-          /Catchup for stream[^]*Initiating Shutdown/i.test(log) && `${node} was stopped cleanly during a catch-up`,
+          /Catchup for stream.*Initiating Shutdown/is.test(log) && `${node} was stopped cleanly during a catch-up`,
       ),
   },
   {
@@ -58,7 +60,7 @@ const rows = [
       findStart(
         run,
         (log, node) =>
-          /Initiating Shutdown[^]*JetStream not enabled for account/.test(log) &&
+          /Initiating Shutdown.*JetStream not enabled for account/s.test(log) &&
           `${node} could not set up a stream while it shut down`,
       ),
   },
