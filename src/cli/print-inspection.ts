@@ -23,7 +23,7 @@ interface Inspection extends Answer {
 const maxTextLength = 260;
 
 export function printInspection(terminal: Terminal, inspection: Inspection): void {
-  const { valid, summary, findings, finding, from, to, entries, folded, omitted, problems } = inspection;
+  const { valid, summary, findings, finding, from, to, entries, folded, omitted, omittedFrom, problems } = inspection;
   terminal.printVerdict(valid, findings[(finding?.number ?? 1) - 1] ?? summary);
   // One example is enough beside the list.
   const facts =
@@ -40,7 +40,7 @@ export function printInspection(terminal: Terminal, inspection: Inspection): voi
   ]);
 
   const period = from === null || to === null ? 'The whole run' : `From ${from.toFixed(1)} s to ${to.toFixed(1)} s`;
-  const legend = entries.some(({ isCited }) => isCited) ? '; the finding names the lines with >' : '';
+  const legend = entries.some(({ isCited }) => isCited) ? '; > marks what the finding names' : '';
   terminal.print('');
   terminal.print(`${period}${entries.length === 0 ? ' has no such entry.' : `${legend}:`}`);
   for (const entry of entries) {
@@ -48,13 +48,14 @@ export function printInspection(terminal: Terminal, inspection: Inspection): voi
   }
 
   terminal.print('');
+  const since = omittedFrom === null ? '' : `, the first at ${omittedFrom.toFixed(3)} s`;
   const leftOut = [
-    omitted > 0 && `${plural(omitted, 'more entry', 'more entries')} (--limit)`,
+    omitted > 0 && `${plural(omitted, 'more entry', 'more entries')}${since} (--limit NUMBER)`,
     folded > 0 && plural(folded, 'routine or repeated log line').concat(' (--all)'),
   ].filter(Boolean);
   printNotes(terminal, [
     ...(leftOut.length === 0 ? [] : [['left out', leftOut.join(', ')] as const]),
-    ['ask with', '--node NAME, --at SECONDS or FROM..TO, --key KEY, --grep PATTERN, --json'],
+    ['ask with', '--node NAME, --at SECONDS or FROM..TO, --key KEY, --grep PATTERN, --limit NUMBER, --json'],
   ]);
 }
 

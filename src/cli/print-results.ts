@@ -245,7 +245,7 @@ function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
       const { failed, times } = result.rate;
       notes.push([
         'rate',
-        times === 0 ? 'there was no time to measure it' : `failed ${failed} of ${plural(times, 'time')}`,
+        times === 0 ? 'no run was completed to measure it' : `failed ${failed} of ${plural(times, 'time')}`,
       ]);
     }
   }
@@ -260,9 +260,13 @@ function printRegressionTest(terminal: Terminal, { run, regressionTest }: RunShr
     return;
   }
   const faults = run.faults.map((fault) => `  ${formatElapsed(fault.startTime).padStart(7)}  ${faultTitle(fault)}`);
+  const after = run.anomalies[0]?.after;
   const lines = [
     '',
-    ...(faults.length === 0 ? ['It needs no fault.'] : ['Its faults:', ...faults]),
+    ...(faults.length === 0 ? ['It needs no fault under load.'] : ['Its faults:', ...faults]),
+    ...(after === undefined
+      ? []
+      : [`It shows after the ${after === 'final-restart' ? 'final restart' : 'final power cut'} of all nodes.`]),
     '',
     `For a regression test, copy the report to ${regressionTest.path}, and paste this:`,
     '',

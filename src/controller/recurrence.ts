@@ -2,7 +2,7 @@
 // (see signature.ts), such as `crash: TypeError at db.load`. The absence of that signature proves
 // little, because another failure may have ended the run first, or the run may have no verdict.
 
-import type { Results } from '../checker/verdict.ts';
+import type { Anomaly, Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
 import { failuresOf, signaturesOf, withoutFrames } from './signature.ts';
 import type { RunSpec } from './spec/run-spec.ts';
@@ -66,6 +66,20 @@ export function recurrenceIn({ options, results, operations }: AnalyzedRun, targ
   const { timeNs, succeeded } = progressAt(operations, firstAnomaly);
   const hasPassed = crashedAt !== null && timeNs > crashedAt.timeNs && succeeded > crashedAt.succeeded;
   return hasPassed ? 'not-recurred' : 'other-failure';
+}
+
+/** Returns the anomaly that gives a run this signature. */
+export function anomalyWith({ options, results, operations }: AnalyzedRun, id: string): Anomaly | undefined {
+  return failuresOf(options, results, operations).find(({ signature }) => signature.id === id)?.anomaly;
+}
+
+/**
+ * Whether a run has the failure, and at the same stage as `original`. A stall that needs the final
+ * power cut has the signature of one under load, but says nothing about the faults of that one.
+ */
+export function recursAlike(run: AnalyzedRun, target: TargetFailure, original: Anomaly | undefined): boolean {
+  const anomaly = anomalyWith(run, target.signature) ?? original;
+  return recurrenceIn(run, target) === 'recurred' && anomaly?.after === original?.after;
 }
 
 function progressAt(history: readonly Operation[], index: number): Progress {

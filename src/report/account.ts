@@ -27,11 +27,12 @@ export interface FaultAccount {
 
 export function accountOf({ anomalies, faults }: Results, finding: Finding): Account {
   const listed = finding.anomalies.flatMap((index) => (anomalies[index] ? [[index, anomalies[index]] as const] : []));
+  const hasFaults = faults.length > 0 || finding.nearby?.when === 'final-power-cut';
   const isTimed = finding.operations.length > 0 || finding.faults.length > 0;
   return {
     examples: listed.filter(([, { kind }]) => kind === finding.kind),
     violation: listed.find(([, { kind }]) => kind !== finding.kind && isProtocolRule(kind))?.[1],
-    faults: faults.length > 0 && isTimed ? faultsOf(finding) : undefined,
+    faults: hasFaults && isTimed ? faultsOf(finding) : undefined,
   };
 }
 

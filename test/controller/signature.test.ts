@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import type { Anomaly, FaultRecord } from '../../src/checker/verdict.ts';
 import { lastOutputOf } from '../../src/cluster/last-lines.ts';
-import { recurrenceIn } from '../../src/controller/recurrence.ts';
+import { recurrenceIn, recursAlike } from '../../src/controller/recurrence.ts';
 import { groupBySignature, loggedErrorsOf, oftenOccursWith, signaturesOf } from '../../src/controller/signature.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import type { Operation } from '../../src/history/operation.ts';
@@ -162,6 +162,19 @@ describe('the signatures of a run', () => {
     const options = { workload: { name: 'set', module: null } } as RunSpec;
     const target = { signature: 'crash: Error: down at db.load', crashedAt: { timeNs: 1, succeeded: 1 } };
     expect(recurrenceIn({ options, results, operations: history }, target)).toBe(outcome);
+  });
+
+  it('are not enough for a shrunk run, whose failure must also show at the same stage', () => {
+    const options = { workload: { name: 'set', module: null } } as RunSpec;
+    const original = at('stale-read', 1, 3);
+    const recurs = (anomaly: Anomaly) => {
+      const checked = analyzeHistory(history, {
+        mine: () => ({ valid: false, reason: 'stale', anomalies: [anomaly] }),
+      });
+      const run = { options, results: { ...checked, anomalies: [anomaly] }, operations: history };
+      return recursAlike(run, { signature: 'staleness in set', crashedAt: null }, original);
+    };
+    expect([recurs(original), recurs({ ...original, after: 'final-power-cut' })]).toEqual([true, false]);
   });
 
   it('tell crashes apart by their function, but not by their message, line or backend', () => {

@@ -76,11 +76,18 @@ describe('raft-chaos inspect', () => {
     expect(entries).toContainEqual(expect.objectContaining({ kind: 'fault' }));
   });
 
+  it('stays with a chosen finding at another time, and says where a long list is cut', async () => {
+    const flags = '--finding 1 --at 0..9999 --grep . --limit 3 --json'.split(' ');
+    const { finding, entries, omittedFrom } = JSON.parse((await runInProcess(['inspect', folder, ...flags])).stdout);
+    expect([finding.number, entries.length, omittedFrom]).toEqual([1, 3, expect.any(Number)]);
+  });
+
   it.each([
     ['--finding 9', '--finding 9: the run has'],
     ['--node n77', 'n77'],
-    ['--key nothing', 'the run has no key nothing'],
+    ['--key nothing', '--key does not apply to the workload broadcast'],
     ['--at 5..2', 'neither a time nor a period'],
+    ['--at 9999', 'the run ended at'],
     ['--grep (', '--grep: Invalid regular expression'],
     ['--limit 0', '--limit'],
   ])('refuses %s', async (flags, message) => {

@@ -56,6 +56,7 @@ async function inspect(folder: string, flags: Flags): Promise<void> {
   ];
   const run = await readReportInput(folder, await readCheckedRun(folder, flags.system, terminal), null);
   requireKnown(run, flags);
+  requireDuring(run, chosenPeriod, at);
 
   const { valid, summary, findings } = run.results;
   const number = parseOption('--finding', integerType(1), flags.finding ?? '1');
@@ -65,8 +66,8 @@ async function inspect(folder: string, flags: Flags): Promise<void> {
     throw new UsageError('bad-option', message, { remedy: 'Omit --finding.' });
   }
   // A search covers the whole run, unless it is about a finding.
-  const isSearch = (key !== undefined || grep !== undefined) && flags.finding === undefined;
-  const isAboutFinding = finding !== undefined && !isSearch && at === undefined;
+  const isSearch = [key, grep, at].some((flag) => flag !== undefined);
+  const isAboutFinding = finding !== undefined && (!isSearch || flags.finding !== undefined);
   const period = chosenPeriod ?? (isAboutFinding ? periodOf(run, finding) : wholeRun);
   const inspection = {
     valid,
@@ -114,7 +115,21 @@ function requireKnown({ test, operations }: ReportInput, { node, key }: Flags): 
   }
   const keys = key === undefined ? [] : [...new Set(operations.flatMap(keysOf))];
   if (key !== undefined && !keys.includes(key)) {
-    const remedy = keys.length === 0 ? 'Its operations have no keys: use --grep.' : `Its first key is ${keys[0]}.`;
-    throw new UsageError('bad-option', `the run has no key ${shellQuote(key)}`, { remedy });
+    throw keys.length === 0
+      ? new UsageError('bad-option', `--key does not apply to the workload ${test.options.workload.name}`, {
+          remedy: 'Use --grep.',
+        })
+      : new UsageError('bad-option', `the run has no key ${shellQuote(key)}`, {
+          remedy: `Its first key is ${keys[0]}.`,
+        });
+  }
+}
+
+function requireDuring({ operations }: ReportInput, period: Period | undefined, at = ''): void {
+  const endS = (operations.at(-1)?.time ?? Number.POSITIVE_INFINITY) / 1e9;
+  if (period !== undefined && period.from > endS) {
+    throw new UsageError('bad-option', `--at ${at}: the run ended at ${endS.toFixed(1)} s`, {
+      remedy: 'Give seconds since the run began.',
+    });
   }
 }

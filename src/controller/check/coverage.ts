@@ -178,7 +178,9 @@ function describeMissingFaults(spec: RunSpec, history: readonly Operation[], fau
     return `the run ended before its first episode did${hasFailed ? '' : '; omit --time-limit, or raise it'}`;
   }
   const played = eventsOf(history, 'episode').map(({ value }) => value);
-  const owesStrike = needsPoints(spec) || played.some(({ isReached }) => isReached !== undefined);
+  // A shrunk sweep may have kept only a survey.
+  const plansStrike = spec.plannedEpisodes?.some(({ sweep }) => sweep?.strike !== undefined) ?? true;
+  const owesStrike = (needsPoints(spec) && plansStrike) || played.some(({ isReached }) => isReached !== undefined);
   if (owesStrike && !played.some(({ isReached, isCutShort }) => isReached && !isCutShort)) {
     return played.some(({ isReached }) => isReached === false)
       ? 'the sweep struck no point, because no node reached one in time'

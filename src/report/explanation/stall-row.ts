@@ -122,6 +122,9 @@ function describeGroup(
   const ofGroup = gaps.filter(({ details }) => details?.['group'] === group);
   const behind = lagging.length > 0 ? lagging : ofGroup.flatMap(({ nodes = [] }) => nodes);
   const stuck = latest.find(({ node }) => behind.includes(node) && concerns(stall, node));
+  if (leaders.length === 1 && behind.includes(leaders[0]!) && concerns(stall, leaders[0]!)) {
+    return { nodes: leaders, text: `${leadership}, but another node is ahead of it` };
+  }
   if (stuck !== undefined) {
     return { nodes: [stuck.node], text: `${stuck.node} stays behind as ${describeRole(stuck)}, while ${leadership}` };
   }

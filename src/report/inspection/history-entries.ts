@@ -14,6 +14,9 @@ import { findFinalFaults } from '../timeline/phases.ts';
 import { faultId } from '../timeline/timeline.ts';
 import type { Entry, Period } from './entry.ts';
 
+/** While a fault takes this long to inject, its nodes may still serve requests. */
+const slowInjectionNs = 50e6;
+
 /** Returns the faults that were active in the period. `cited` are indices into the run's faults. */
 export function faultEntries(
   { results, operations }: AnalyzedHistory,
@@ -22,13 +25,18 @@ export function faultEntries(
 ): Entry[] {
   const { faults } = results;
   return [...faults, ...findFinalFaults(operations)].flatMap((fault, index): Entry | [] => {
-    const { startTime, endTime, hit = [], effective, nemesis, description } = fault;
+    const { startTime, injectedTime = startTime, endTime, hit = [], effective, nemesis, description } = fault;
     if (startTime / 1e9 > period.to || (endTime ?? Number.POSITIVE_INFINITY) / 1e9 < period.from) {
       return [];
     }
     const title =
       index < faults.length ? `${faultId(index)}: ${faultTitle(fault)}` : `final ${nemesis} of ${description}`;
-    const notes = [endTime !== undefined && `until ${formatTime(endTime)}`, !effective && describeEffect(fault)];
+    const isSlow = injectedTime - startTime > slowInjectionNs;
+    const notes = [
+      isSlow && `in effect by ${formatTime(injectedTime)}`,
+      endTime !== undefined && `until ${formatTime(endTime)}`,
+      !effective && describeEffect(fault),
+    ];
     const text = [title, ...notes].filter(Boolean).join(', ');
     return { time: startTime / 1e9, kind: 'fault', nodes: hit, text, ...(cited.includes(index) && { isCited: true }) };
   });

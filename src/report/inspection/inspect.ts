@@ -1,10 +1,11 @@
 // Answers a question of `raft-chaos inspect` with one short list in time order.
 
 import { truncateText } from '../../base/format.ts';
+import { stringify } from '../../base/stringify.ts';
 import type { Anomaly, Finding } from '../../checker/verdict.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { eventsOf } from '../../history/events.ts';
-import { clientPairs, indicesOf } from '../../history/operation.ts';
+import { clientPairs, indicesOf, type Pair } from '../../history/operation.ts';
 import { accountOf } from '../account.ts';
 import { formatTime } from '../format.ts';
 import type { AnalyzedHistory, ReportInput } from '../input.ts';
@@ -36,6 +37,8 @@ export interface Answer {
   readonly folded: number;
   /** The number of entries beyond the limit. */
   readonly omitted: number;
+  /** The time of the earliest of those, in seconds. Null if none has a time. */
+  readonly omittedFrom: number | null;
 }
 
 export const wholeRun: Period = { from: Number.NEGATIVE_INFINITY, to: Number.POSITIVE_INFINITY };
@@ -78,13 +81,14 @@ export function answer(run: InspectedRun, question: Question): Answer {
   const { entries: lines, folded } = key === undefined ? logEntriesFor(run, question) : { entries: [], folded: 0 };
 
   // The answer gets at least half of the room. The context nearest to the end goes first.
-  const byRank = (entries: readonly Entry[]) => entries.filter(isWanted).sort((a, b) => rankOf(a) - rankOf(b));
-  const asked = alternate(byRank(lines), byRank(operations));
+  const byRank = (entries: readonly Entry[]) => entries.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const asked = alternate(byRank(lines.filter(isWanted)), byRank(operations));
   const distance = ({ time }: Entry) => (Number.isFinite(period.to) ? period.to - (time ?? 0) : (time ?? 0));
   const around = context.filter(isWanted).sort((a, b) => rankOf(a) - rankOf(b) || distance(a) - distance(b));
   const shown = around.slice(0, Math.max(Math.floor(limit / 2), limit - asked.length));
   const entries = [...shown, ...asked.slice(0, limit - shown.length)].sort(byTime);
-  return { entries, folded, omitted: asked.length + around.length - entries.length };
+  const omitted = [...around.slice(shown.length), ...asked.slice(limit - shown.length)].sort(byTime);
+  return { entries, folded, omitted: omitted.length, omittedFrom: omitted[0]?.time ?? null };
 }
 
 function alternate<T>(first: readonly T[], second: readonly T[]): T[] {
@@ -111,8 +115,17 @@ function historyEntriesFor(run: InspectedRun, { finding, period, node, key, patt
       ...faultEntries(run, period, account?.faults?.indices ?? []),
       ...leaderEntries(run, period),
     ],
-    operations: pairs.map((pair) => operationEntry(pair, cited)).filter(isHere),
+    operations: pairs.flatMap((pair) => {
+      const entry = operationEntry(pair, cited);
+      // The entry abbreviates long values.
+      const isWanted = pattern === undefined || pattern.test(entry.text) || pattern.test(valuesOf(pair));
+      return isWanted && isHere(entry) ? entry : [];
+    }),
   };
+}
+
+function valuesOf({ invocation, completion }: Pair): string {
+  return stringify([invocation.value, completion?.value].filter((value) => value !== undefined && value !== null));
 }
 
 /** The entries are in the order in which they deserve room. */

@@ -60,6 +60,10 @@ export class NightlyShrinking {
       const shrunk = { ...result, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 };
       this.#log.replace(record, shrunk);
       record = shrunk;
+      // The signatures of one run often have one cause, which would be as hard to repeat again.
+      if (test.backend === 'docker' && record.shrunk?.[id] === null) {
+        return;
+      }
     }
   }
 

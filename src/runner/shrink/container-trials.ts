@@ -1,10 +1,12 @@
 // Runs the shrinker's trials in containers. Such a run cannot be repeated to store it afterwards,
-// so every trial is stored, and removed again unless it may be the result.
+// so every trial is stored, and removed again unless it may be the result or has a new failure.
 
 import { rmSync } from 'node:fs';
 import { ChaosError } from '../../base/errors.ts';
 import { Interrupt } from '../../base/interrupt.ts';
-import { recurrenceIn } from '../../controller/recurrence.ts';
+import type { Anomaly } from '../../checker/verdict.ts';
+import { interruptedError } from '../../controller/harness-failure.ts';
+import { recursAlike } from '../../controller/recurrence.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import { validateSpec } from '../../controller/spec/validate-spec.ts';
 import type { TestRecord } from '../../controller/store/run-folder.ts';
@@ -21,6 +23,9 @@ interface TrialSettings {
   readonly minNodes: number;
   readonly runsDirectory: string;
   readonly shrunkFrom: NonNullable<TestRecord['shrunkFrom']>;
+  readonly signatures: readonly string[];
+  /** The anomaly of that failure in the original run. */
+  readonly anomaly: Anomaly | undefined;
   /** A trial that is still running then is stopped. It is on the `performance.now()` clock. */
   readonly deadlineMs: number;
 }
@@ -36,17 +41,22 @@ export class ContainerTrials implements TrialRunner {
   readonly #context: Context;
   /** The latest run with the failure, for each list of episodes and number of nodes. */
   readonly #failing = new Map<string, CheckedRun>();
+  /** The signatures of which a run is stored. */
+  readonly #known: Set<string>;
   #count = 0;
 
   constructor(settings: TrialSettings, context: Context) {
     this.minNodes = settings.minNodes;
     this.#settings = settings;
     this.#context = context;
+    this.#known = new Set(settings.signatures);
   }
 
-  /** Rejects if the run is impossible, or ends without a verdict on the failure. */
+  /**
+   * Rejects if the run is impossible, is stopped early, or ends without a verdict on the failure.
+   */
   async run(options: PlannedRun): Promise<Trial> {
-    const { definitions, runsDirectory, shrunkFrom, deadlineMs } = this.#settings;
+    const { definitions, runsDirectory, shrunkFrom, anomaly, deadlineMs } = this.#settings;
     validateSpec(options, definitions);
     const startMs = performance.now();
     const interrupt = new Interrupt();
@@ -67,18 +77,39 @@ export class ContainerTrials implements TrialRunner {
     }
 
     this.error = null;
-    const hasFailure = recurrenceIn({ ...run, options }, shrunkFrom.failure) === 'recurred';
+    // Counting a stopped run only if it has failed by then would raise the rate.
+    if (result.interrupted) {
+      this.#remove(result);
+      throw interruptedError('before the end of a trial');
+    }
+    const hasFailure = recursAlike({ ...run, options }, shrunkFrom.failure, anomaly);
     const size = sizeOf(options, run.results, run.operations);
-    this.#remove(hasFailure ? this.#failing.get(keyOf(options)) : result);
+    const newId = hasFailure ? undefined : result.signatures.find(({ id }) => !this.#known.has(id))?.id;
     if (hasFailure) {
+      this.#remove(this.#failing.get(keyOf(options)));
       this.#failing.set(keyOf(options), result);
       this.failingMs = performance.now() - startMs;
-    } else if (run.failure !== null) {
+    } else if (newId === undefined) {
+      this.#remove(result);
+    }
+    if (!hasFailure && run.failure !== null) {
       throw run.failure;
     }
-    const others = result.valid === false ? `another failure (${result.signatures[0]?.id})` : 'no failure';
-    const outcome = hasFailure ? 'the failure' : others;
-    this.#context.emit({ type: 'log', message: `run ${++this.#count} had ${outcome}, with ${describeSize(size)}` });
+
+    const kept = newId === undefined ? '' : `; it is kept in ${result.folder}`;
+    const others = {
+      true: 'no failure',
+      false: `another failure (${newId ?? result.signatures[0]?.id})`,
+      unknown: 'no verdict',
+    };
+    const outcome = hasFailure ? 'the failure' : others[`${result.valid}`];
+    for (const { id } of newId === undefined ? [] : result.signatures) {
+      this.#known.add(id);
+    }
+    this.#context.emit({
+      type: 'log',
+      message: `run ${++this.#count} had ${outcome}, with ${describeSize(size)}${kept}`,
+    });
     return { detectedMs: hasFailure ? size.seconds * 1000 : null, stepsUntilFailure: [], size };
   }
 

@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { plural } from '../../base/format.ts';
 import { parseOptions, type ValuesOf } from '../../base/options.ts';
 import { updateLatest } from '../../base/real/latest-run.ts';
-import type { Results } from '../../checker/verdict.ts';
-import { targetFailureOf } from '../../controller/recurrence.ts';
+import type { Anomaly, Results } from '../../checker/verdict.ts';
+import { anomalyWith, targetFailureOf } from '../../controller/recurrence.ts';
+import { signaturesOf } from '../../controller/signature.ts';
 import type { RunOptions } from '../../controller/spec/run-options.ts';
 import { definitionsOf } from '../../controller/spec/user-module.ts';
 import { readOriginal, testToReplay } from '../../controller/store/replay.ts';
@@ -66,7 +67,10 @@ export async function shrinkInContainers(request: ContainerShrinkRequest, contex
   const system = code.system.definition;
   // Fewer nodes than a system says that it works with could be the reason for a failure.
   const minNodes = (existingNodesOf(system) === null && system.minNodes) || spec.nodes.length;
-  const trials = new ContainerTrials({ definitions, minNodes, runsDirectory, shrunkFrom, deadlineMs }, context);
+  const anomaly = anomalyWith({ options: spec, results, operations }, failure.signature);
+  const signatures = signaturesOf(spec, results, operations).map(({ id }) => id);
+  const settings = { definitions, minNodes, runsDirectory, shrunkFrom, signatures, anomaly, deadlineMs };
+  const trials = new ContainerTrials(settings, context);
   const limit = `for up to ${plural(Math.ceil(budgetMs / 60_000), 'minute')}`;
   context.emit({
     type: 'log',
@@ -78,14 +82,14 @@ export async function shrinkInContainers(request: ContainerShrinkRequest, contex
   const shrinker = new Shrinker({
     run: original,
     trial: { detectedMs: 0, stepsUntilFailure: [], size: from },
-    suspects: suspectEpisodes(results, operations),
+    suspects: suspectEpisodes(results, operations, anomaly),
     trials,
     shouldStop: () => trials.error !== null || !hasTime(Math.min(budgetMs / 2, (measuredRuns + 2) * trials.failingMs)),
     onProgress: (progress) => context.emit({ type: 'shrink', ...progress }),
   });
   const { smallest, attempts, isMinimal } = await shrinker.run();
   const isSmaller = smallest.run !== original;
-  const rate = isSmaller ? await measure(smallest.run, trials, () => hasTime(0)) : undefined;
+  const rate = isSmaller ? await measure(smallest.run, trials, () => hasTime(trials.failingMs)) : undefined;
   const run = trials.keepOnly(isSmaller ? smallest.run : null);
 
   if (run === undefined) {
@@ -94,6 +98,9 @@ export async function shrinkInContainers(request: ContainerShrinkRequest, contex
     }
     const reason = `no smaller run had the failure twice (${plural(attempts, 'run')} tried)`;
     return { status: exitStatus.unknown, attempts, isMinimal, from, to: null, run: null, reason };
+  }
+  if (trials.error !== null && hasTime(0)) {
+    context.emit({ type: 'log', message: `shrinking ended with an error: ${trials.error.message}` });
   }
   updateLatest(run.folder);
   const to = sizeOf(smallest.run, run, readRunHistory(run.folder).operations);
@@ -113,10 +120,12 @@ async function measure(run: PlannedRun, trials: ContainerTrials, hasTime: () => 
 }
 
 /**
- * Returns the positions of the episodes that the first finding names, the likeliest first: those in
- * which it showed, and those with its faults.
+ * Returns the positions of the episodes that the anomaly's finding names, the likeliest first:
+ * those in which it showed, and those with its faults.
  */
-function suspectEpisodes({ findings: [finding], faults }: Results, history: readonly Operation[]): number[] {
+function suspectEpisodes(results: Results, history: readonly Operation[], anomaly: Anomaly | undefined): number[] {
+  const { findings, anomalies, faults } = results;
+  const finding = findings.find((each) => each.anomalies.some((index) => anomalies[index] === anomaly)) ?? findings[0];
   const startsNs = episodesOf(history).map(({ time = 0 }) => time);
   const { number = 0, firstNumber = 0 } = finding?.episode ?? {};
   const named = [...(finding?.faults ?? []), ...(finding?.nearby?.faults ?? []).toReversed()];

@@ -71,6 +71,15 @@ it.each<[string, Timed[], string | undefined, StallCause?]>([
   ],
   ['two leaders', [role(1, 'n1', 'leader'), role(11, 'n2', 'leader', 2)], 'n1 and n2 each claim to lead'],
   [
+    'a node that is ahead of its leader',
+    [
+      role(1, 'n1', 'leader'),
+      role(1, 'n2', 'follower'),
+      wait('commit-indexes', { gaps: [{ sentence: '', nodes: ['n1'] }] }),
+    ],
+    'n1 leads, but another node is ahead of it',
+  ],
+  [
     'a node that stays behind',
     [
       role(1, 'n1', 'leader'),
