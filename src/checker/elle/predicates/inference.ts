@@ -3,7 +3,7 @@
 // The dependency graph gets only what holds at every isolation level. The search for an order gets
 // more, because its levels all imply read atomic: a transaction that has read from another one sees
 // none of the states that this other one replaced. That tells a deleted row from one that has not
-// been inserted yet.
+// been inserted yet. Likewise, if it has missed one write of another, it sees none.
 
 import { operationIndices, type ReportAnomaly, txnName, type UnreturnedRow, writerOf } from '../analysis.ts';
 import { edgeKinds, type GraphBuilder } from '../cycles/graph.ts';
@@ -25,6 +25,8 @@ const workPerOperation = 50;
 interface Placement extends Sighting, InferredRead {
   /** A transaction that the reader knew, without which the version would be open, or `none`. */
   readonly known: number;
+  /** Whether it rests on read atomic. */
+  readonly isNarrowed: boolean;
   /** Whether the read may have seen another version instead. */
   readonly isOpen: boolean;
 }
@@ -32,6 +34,8 @@ interface Placement extends Sighting, InferredRead {
 /** What a transaction's reads of single keys and its returned rows show. */
 interface Knowledge {
   readonly writers: ReadonlySet<number>;
+  /** The keys whose initial state it read. It has missed all their writers. */
+  readonly initialKeys: ReadonlySet<number>;
   /** The state of each key that it read before it wrote that key. */
   readonly states: ReadonlyMap<number, number>;
 }
@@ -97,11 +101,11 @@ export class PredicateInference {
       return this.#placements.filter(({ relation }) => relation !== 'wr');
     }
     return (view === 'items' ? [] : this.#placements).flatMap((placement) => {
-      const { read, relation, version, known } = placement;
+      const { read, relation, version, isNarrowed } = placement;
       if (read.form === 'absence') {
         return placement;
       }
-      return relation !== 'rw' && version !== none && known === none ? { ...placement, relation: 'wr' as const } : [];
+      return relation !== 'rw' && version !== none && !isNarrowed ? { ...placement, relation: 'wr' as const } : [];
     });
   }
 
@@ -182,11 +186,12 @@ export class PredicateInference {
         writers.add(state === none ? none : writerOf(transactions, state));
       }
     }
-    return { writers, states };
+    const initialKeys = new Set(states.keys().filter((key) => states.get(key) === none));
+    return { writers, states, initialKeys };
   }
 
   /** Adds the placements of a clue. They name its one version, say all that it says, or less. */
-  #place(clue: Clue, { writers, states }: Knowledge): 'pinned' | 'exact' | 'open' {
+  #place(clue: Clue, { writers, states, initialKeys }: Knowledge): 'pinned' | 'exact' | 'open' {
     const { transactions } = this.#rows;
     const { read, key, all } = clue;
     const state = states.get(key);
@@ -196,12 +201,13 @@ export class PredicateInference {
 
     const knownVersions = all.filter((each) => each !== none && writers.has(writerOf(transactions, each)));
     const replaced = this.#order.before(knownVersions);
-    const remaining = clue.possible.filter((each) => !replaced.has(each));
-    // If nothing remains, the read contradicts what its transaction knew, as the bounds will show.
-    const isNarrowed = remaining.length > 0 && remaining.length < clue.possible.length;
-    const possible = isNarrowed ? remaining : clue.possible;
-    const known = isNarrowed ? writerOf(transactions, knownVersions[0]!) : none;
-    const narrowed = { ...clue, possible };
+    const possible = [
+      (each: number) => !replaced.has(each),
+      (each: number) => !this.#hasWritten(each, initialKeys),
+    ].reduce(narrow, clue.possible);
+    const isNarrowed = possible.length < clue.possible.length;
+    const known = isNarrowed && knownVersions.length > 0 ? writerOf(transactions, knownVersions[0]!) : none;
+    const narrowed = { ...clue, possible, isNarrowed };
     if (possible.length === 1) {
       this.#placements.push(placementOf(narrowed, 'read', possible[0]!, known));
       return 'pinned';
@@ -218,6 +224,18 @@ export class PredicateInference {
       this.#placements.push(placementOf(narrowed, 'rw', version, known));
     }
     return isExact ? 'exact' : 'open';
+  }
+
+  /** Whether the writer of a state also wrote one of these keys. */
+  #hasWritten(state: number, others: ReadonlySet<number>): boolean {
+    if (state === none || others.size === 0) {
+      return false;
+    }
+    const { transactions } = this.#rows;
+    const { starts, keys, writes } = transactions;
+    const writer = writerOf(transactions, state);
+    const start = starts[writer]!;
+    return keys.subarray(start, starts[writer + 1]).some((key, i) => writes[start + i] === 1 && others.has(key));
   }
 
   /** In the graph, the earliest later versions are enough, because they lead to the others. */
@@ -242,7 +260,28 @@ export class PredicateInference {
   }
 }
 
-function placementOf(clue: Clue, relation: Placement['relation'], version: number, known: number): Placement {
-  const { read, key, isMatch, possible } = clue;
-  return { read, key, isMatch, transaction: read.transaction, relation, version, known, isOpen: possible.length > 1 };
+function placementOf(
+  clue: Clue & { readonly isNarrowed?: boolean },
+  relation: Placement['relation'],
+  version: number,
+  known: number,
+): Placement {
+  const { read, key, isMatch, possible, isNarrowed = false } = clue;
+  return {
+    read,
+    key,
+    isMatch,
+    transaction: read.transaction,
+    relation,
+    version,
+    known,
+    isNarrowed,
+    isOpen: possible.length > 1,
+  };
+}
+
+/** If nothing would remain, the read contradicts its transaction, as the search will show. */
+function narrow(states: readonly number[], mayBeSeen: (state: number) => boolean): readonly number[] {
+  const remaining = states.filter(mayBeSeen);
+  return remaining.length > 0 ? remaining : states;
 }

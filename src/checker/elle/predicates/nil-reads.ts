@@ -2,22 +2,21 @@ import type { Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
 import { absenceOf, type PredicateRead } from './predicate-reads.ts';
 
+/** Whether a history treats its registers as rows, because it has predicate reads or deletes. */
+export function hasRows({ predicateReads, versions }: Transactions): boolean {
+  return predicateReads.length + versions.absences.size > 0;
+}
+
 /**
- * Returns all predicate reads, by transaction. If a key is ever deleted, a read of nil no longer
- * names one version, so it is among them. Its micro-operation then gets a version without a writer,
- * from which nothing follows. After the transaction's own delete, it gets that.
+ * Returns all predicate reads, by transaction. If a row is ever deleted, or has an `initial` value,
+ * a read of nil does not name its initial state, and so is among them. Its micro-operation then
+ * gets a version without a writer, from which nothing follows. After the transaction's own delete,
+ * it gets that.
  */
-export function collectPredicateReads(transactions: Transactions): readonly PredicateRead[] {
+export function collectPredicateReads(transactions: Transactions, initial: readonly unknown[]): PredicateRead[] {
   const { count, starts, keys, writes, operands, versions, revisions, predicateReads } = transactions;
-  if (versions.absences.size === 0) {
-    return predicateReads;
-  }
-  const deletedKeys = new Set(
-    versions.absences
-      .values()
-      .filter((version) => !versions.isAborted(version))
-      .map((version) => versions.keys.at(version)),
-  );
+  const tombstones = versions.absences.values().filter((version) => !versions.isAborted(version));
+  const deletedKeys = new Set(tombstones.map((version) => versions.keys.at(version)));
   const reads = [...predicateReads];
   for (let transaction = 0; transaction < count; transaction++) {
     /** For each key, the transaction's latest write, or else the version for its reads of nil. */
@@ -26,7 +25,7 @@ export function collectPredicateReads(transactions: Transactions): readonly Pred
       const key = keys[mop]!;
       if (writes[mop] === 1) {
         own.set(key, operands[mop]!);
-      } else if (operands[mop] === none && deletedKeys.has(key)) {
+      } else if (operands[mop] === none && (deletedKeys.has(key) || initial[key] !== undefined)) {
         if (!own.has(key)) {
           own.set(key, versions.addAbsence(key));
           reads.push(absenceOf(key, { transaction, start: mop }, versions));

@@ -29,7 +29,7 @@ import type { UnreadWriters } from '../cycles/unread-order.ts';
 import { KnownOrder } from '../predicates/bounds.ts';
 import type { Rows } from '../predicates/clues.ts';
 import { PredicateInference } from '../predicates/inference.ts';
-import { collectPredicateReads } from '../predicates/nil-reads.ts';
+import { collectPredicateReads, hasRows } from '../predicates/nil-reads.ts';
 import type { PredicateRead } from '../predicates/predicate-reads.ts';
 import { Table } from '../predicates/table.ts';
 import type { View } from '../predicates/views.ts';
@@ -55,15 +55,17 @@ type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
  * that the initial value comes first, plus any revisions that the database reports.
  *
  * Reads the history once, and returns a function that analyses it from an initial value: that of
- * every key, or an object that maps each key to its own. Nil always counts as an initial value too.
- * Reads of that value stay marked, so only the last call may pass one.
+ * every key, or an object that maps each key to its own. Nil counts as an initial value too,
+ * unless the history has predicates or deletes. Reads of that value stay marked, so only the last
+ * call may pass one.
  */
 export function analyzeRegisters(
   history: Iterable<Operation>,
   isExcerpt = false,
 ): (initialValue: unknown, isGuess: boolean) => Analysis {
   const transactions = readTransactions(history, registerOpParser);
-  const predicateReads = collectPredicateReads(transactions);
+  const isTable = hasRows(transactions);
+  let predicateReads: readonly PredicateRead[] | undefined;
   const { versions, initialRows } = transactions;
   return (initialValue, isGuess) => {
     if (initialRows !== null && initialValue !== undefined) {
@@ -76,10 +78,11 @@ export function analyzeRegisters(
       );
     }
     // A predicate also concerns the rows that no transaction names.
-    for (const name of predicateReads.length > 0 && isRecord(initialValue) ? Object.keys(initialValue) : []) {
+    for (const name of isTable && isRecord(initialValue) ? Object.keys(initialValue) : []) {
       versions.keyNamed(name);
     }
     const initial = initialRows === null ? initialValues(initialValue, versions) : valuesOf(initialRows, versions);
+    predicateReads ??= isTable ? collectPredicateReads(transactions, initial) : [];
     if (initial.length > 0) {
       markInitialReads(transactions, initial);
     }

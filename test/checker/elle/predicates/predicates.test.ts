@@ -159,6 +159,25 @@ describe('a cycle', () => {
     expect(check('repeatable-read', history).valid).toBe(true);
   });
 
+  it('may need that a transaction which missed one write of another has missed all', () => {
+    const history = [
+      [
+        ['insert', 'x', 1],
+        ['insert', 'fixed', 1],
+      ],
+      [
+        ['w', 'x', 15],
+        ['insert', 'y', 1],
+      ],
+      [
+        ['r', 'fixed', null],
+        ['r', 'y', 1],
+        ['rp', teens, []],
+      ],
+    ];
+    expect(check('serializable', history).valid).toBe(false);
+  });
+
   it('may come from counts', () => {
     const doctor = (key: string) => [
       ['count', { value: 1 }, 2],
@@ -226,6 +245,7 @@ it.each([
     { x: 11 },
   ],
   ['G1a', [[['rp', teens, []]], { type: 'fail' as const, steps: [['delete', 'x']] }], { x: 11 }],
+  ['G1a', [[['r', 'x', null]], { type: 'fail', steps: [['delete', 'x']] }], { x: 11 }],
   [
     'G1b',
     [
@@ -310,11 +330,12 @@ describe('at read atomic, seeing a version does not mean seeing the writers of e
 
   it('so a read that may have seen the later of two is allowed', () => {
     const history = [
-      [...update(15, 50), ['w', 'y', 1]],
+      [['w', 'y', 0]],
+      [...update(15, 50), ['r', 'y', 0], ['w', 'y', 1]],
       update(50, 60),
       [
         ['rp', teens, []],
-        ['r', 'y', null],
+        ['r', 'y', 0],
       ],
       [['rp', { value: 99 }, []]],
     ];
