@@ -10,7 +10,8 @@ import { supportedWorkloads } from '../../../src/workload/workloads.ts';
 import { dependentPairs } from '../../support/independence.ts';
 import { drawnSpecOf, nemesesIn } from '../../support/spec.ts';
 
-const seeds = Array.from({ length: 300 }, (_, seed) => seed);
+// One seed in about 70 draws a given workload that borrows its client.
+const seeds = Array.from({ length: 600 }, (_, seed) => seed);
 
 const drawn = seeds.map((seed) => drawnSpecOf({ backend: 'sim' }, seed));
 

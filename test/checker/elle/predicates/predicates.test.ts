@@ -245,7 +245,7 @@ it.each([
     { x: 11 },
   ],
   ['G1a', [[['rp', teens, []]], { type: 'fail' as const, steps: [['delete', 'x']] }], { x: 11 }],
-  ['G1a', [[['r', 'x', null]], { type: 'fail', steps: [['delete', 'x']] }], { x: 11 }],
+  ['G1a', [[['r', 'x', null]], { type: 'fail' as const, steps: [['delete', 'x']] }], { x: 11 }],
   [
     'G1b',
     [
