@@ -68,11 +68,14 @@ export class KnownOrder {
 
 /** Returns what at least one step leads to. */
 function reach(neighbours: Neighbours, starts: readonly number[]): Set<number> {
-  const reached = new Set(starts.flatMap((state) => neighbours.get(state) ?? []));
-  // Iterating over a Set also visits the items that are added meanwhile.
-  for (const state of reached) {
-    for (const other of neighbours.get(state) ?? []) {
-      reached.add(other);
+  const reached = new Set<number>();
+  const pending = [...starts];
+  while (pending.length > 0) {
+    for (const other of neighbours.get(pending.pop()!) ?? []) {
+      if (!reached.has(other)) {
+        reached.add(other);
+        pending.push(other);
+      }
     }
   }
   return reached;

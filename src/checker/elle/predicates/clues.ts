@@ -8,6 +8,7 @@ import { plural } from '../../../base/format.ts';
 import { operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
+import { matchesValue } from './predicate.ts';
 import type { PredicateRead } from './predicate-reads.ts';
 import { describeClue, describeRead, describeWrite, type Sighting } from './reasons.ts';
 import type { Table } from './table.ts';
@@ -43,14 +44,14 @@ export function examineRead(read: PredicateRead, rows: Rows, report: ReportAnoma
   const { transactions, table } = rows;
   const { transaction, predicate, form } = read;
   const { keys, writes, operands, starts } = transactions;
-  const returned = new Set(keys.subarray(read.start, read.end));
-  const ownWrites = new Map<number, number>();
-  for (let mop = starts[transaction]!; mop < read.start; mop++) {
-    if (writes[mop] === 1) {
-      ownWrites.set(keys[mop]!, operands[mop]!);
+  /** For each key, the transaction's last write before the read, or `none` if it was returned. */
+  const known = new Map<number, number>();
+  for (let mop = starts[transaction]!; mop < read.end; mop++) {
+    if (writes[mop] === 1 || mop >= read.start) {
+      known.set(keys[mop]!, mop < read.start ? operands[mop]! : none);
     }
   }
-  const isOthers = (state: number): boolean => state === none || writerOf(transactions, state) !== transaction;
+  const isOwn = (state: number): boolean => state !== none && writerOf(transactions, state) === transaction;
   reportWrongRows(transactions, read, report);
 
   const misses: Clue[] = [];
@@ -58,14 +59,19 @@ export function examineRead(read: PredicateRead, rows: Rows, report: ReportAnoma
   let isComplete = !rows.isExcerpt && table.isComparable(predicate);
   let work = 0;
   for (const key of table.candidates(predicate)) {
-    const own = ownWrites.get(key);
+    const own = known.get(key);
     isComplete &&= !rows.isAmbiguous(key);
-    if (returned.has(key) || rows.isAmbiguous(key) || (rows.isExcerpt && own === undefined)) {
+    if (own === none || rows.isAmbiguous(key) || (rows.isExcerpt && own === undefined)) {
       continue;
     }
-    const all = own === undefined ? table.statesOf(key).filter(isOthers) : [own];
-    const possible = all.filter((state) => !table.matches(predicate, key, state));
-    work += all.length;
+    const states = own === undefined ? table.statesOf(key) : [own];
+    const isMatch = (state: number): boolean => matchesValue(predicate, table.valueIn(key, state));
+    work += states.length;
+    if (!states.some(isMatch)) {
+      continue;
+    }
+    const all = own === undefined && states.some(isOwn) ? states.filter((state) => !isOwn(state)) : states;
+    const possible = all.filter((state) => !isMatch(state));
     if (possible.length === 0) {
       certainRows++;
       if (form !== 'count') {
@@ -116,6 +122,9 @@ function cluesOfCount(
 }
 
 function reportWrongRows(transactions: Transactions, read: PredicateRead, report: ReportAnomaly): void {
+  if (read.stray === undefined && read.duplicate === undefined) {
+    return;
+  }
   const problems = [
     ['non-matching-row', read.stray, 'which does not match'],
     ['duplicate-elements', read.duplicate, 'although the result has that row already'],
@@ -153,7 +162,11 @@ function reportMissing({ transactions, table }: Rows, miss: Sighting, own: numbe
   for (const version of versions.versionsOf(key)) {
     const isAborted = versions.isAborted(version);
     const write = (isAborted ? versions.failedWriters : versions.writers).at(version);
-    if (write !== none && owners[write] !== read.transaction && !table.matches(read.predicate, key, version)) {
+    if (
+      write !== none &&
+      owners[write] !== read.transaction &&
+      !matchesValue(read.predicate, table.valueIn(key, version))
+    ) {
       const writer = owners[write]!;
       const what = () => `which only ${txnName(transactions, writer)} had ${describeWrite(transactions, version)}`;
       add(isAborted ? 'G1a' : 'G1b', [writer], () => `${what()}, before it ${isAborted ? 'failed' : 'wrote it again'}`);

@@ -48,7 +48,8 @@ export class PredicateInference {
   readonly #rows: Rows;
   readonly #order: KnownOrder;
   readonly #placements: Placement[] = [];
-  readonly #clues = new Map<number, Clue[]>();
+  /** The reads within the limit, by transaction. Their clues are too many to keep. */
+  readonly #reads = new Map<number, PredicateRead[]>();
   readonly #anomalies: Parameters<ReportAnomaly>[] = [];
   #placementsByReader: Map<number, Placement[]> | undefined;
 
@@ -60,11 +61,11 @@ export class PredicateInference {
     let remainingWork = maxWork + workPerOperation * rows.transactions.owners.length;
     for (const [transaction, own] of Map.groupBy(reads, (read) => read.transaction)) {
       const knowledge = this.#knowledgeOf(transaction);
+      this.#reads.set(transaction, own);
       for (const read of own) {
         const { clues, isComplete, work } = examineRead(read, rows, (...anomaly) => this.#anomalies.push(anomaly));
         let [isExact, isPinned] = [isComplete, isComplete];
         for (const clue of clues) {
-          this.#clues.getOrInsert(transaction, []).push(clue);
           const precision = this.#place(clue, knowledge);
           isExact &&= precision !== 'open';
           isPinned &&= precision === 'pinned';
@@ -111,9 +112,9 @@ export class PredicateInference {
 
   /** Adds the edges that are certain. See `Analysis.addPredicateEdges`. */
   addEdges(graph: GraphBuilder): void {
-    for (const [reader, clues] of this.#clues) {
+    for (const reader of this.#reads.keys()) {
       let helper = none;
-      for (const { relation, version } of clues.flatMap((clue) => this.#certainBounds(clue))) {
+      for (const { relation, version } of this.#certainPlacements(reader)) {
         const writer = writerOf(this.#rows.transactions, version);
         if (relation === 'wr') {
           graph.add(writer, reader, edgeKinds.wr);
@@ -130,15 +131,18 @@ export class PredicateInference {
 
   /** Returns what a transaction's predicate reads show of the rows that they did not return. */
   unreturnedRows(reader: number): UnreturnedRow[] {
-    const clues = this.#clues.get(reader) ?? [];
-    return clues.map((clue) => ({ ...clue, reader, describe: () => describeClue(this.#rows.transactions, clue) }));
+    return this.#cluesOf(reader).map((clue) => ({
+      ...clue,
+      reader,
+      describe: () => describeClue(this.#rows.transactions, clue),
+    }));
   }
 
   /** Explains an edge that a predicate read causes without a search, or returns null. */
   explainEdge(from: number, to: number, kind: 'wr' | 'rw'): string | null {
     const { transactions } = this.#rows;
     const [reader, writer] = kind === 'wr' ? [to, from] : [from, to];
-    const certain = (this.#clues.get(reader) ?? []).flatMap((clue) => this.#certainBounds(clue));
+    const certain = this.#certainPlacements(reader);
     const found = [...certain, ...this.#placementsOf(reader)].find(
       ({ relation, version }) =>
         (relation === 'rw') === (kind === 'rw') && version !== none && writerOf(transactions, version) === writer,
@@ -166,6 +170,10 @@ export class PredicateInference {
     return `${explainSighting(transactions, placement, kind, version)}${doubt}${premise}`;
   }
 
+  #cluesOf(reader: number): Clue[] {
+    return (this.#reads.get(reader) ?? []).flatMap((read) => examineRead(read, this.#rows, () => undefined).clues);
+  }
+
   #placementsOf(reader: number): readonly Placement[] {
     this.#placementsByReader ??= Map.groupBy(this.#placements, ({ transaction }) => transaction);
     return this.#placementsByReader.get(reader) ?? [];
@@ -176,6 +184,7 @@ export class PredicateInference {
     const { starts, keys, writes, operands, versions } = transactions;
     const writers = new Set<number>();
     const states = new Map<number, number>();
+    const initialKeys = new Set<number>();
     const written = new Set<number>();
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
       const [key, state] = [keys[mop]!, operands[mop]!];
@@ -183,10 +192,13 @@ export class PredicateInference {
         written.add(key);
       } else if (!written.has(key) && !versions.absences.has(state) && !this.#rows.isAmbiguous(key)) {
         states.getOrInsert(key, state);
-        writers.add(state === none ? none : writerOf(transactions, state));
+        if (state === none) {
+          initialKeys.add(key);
+        } else {
+          writers.add(writerOf(transactions, state));
+        }
       }
     }
-    const initialKeys = new Set(states.keys().filter((key) => states.get(key) === none));
     return { writers, states, initialKeys };
   }
 
@@ -199,6 +211,11 @@ export class PredicateInference {
       return 'pinned';
     }
 
+    if (clue.possible.length === 1) {
+      this.#placements.push(placementOf(clue, 'read', clue.possible[0]!));
+      return 'pinned';
+    }
+
     const knownVersions = all.filter((each) => each !== none && writers.has(writerOf(transactions, each)));
     const replaced = this.#order.before(knownVersions);
     const possible = [
@@ -207,9 +224,10 @@ export class PredicateInference {
     ].reduce(narrow, clue.possible);
     const isNarrowed = possible.length < clue.possible.length;
     const known = isNarrowed && knownVersions.length > 0 ? writerOf(transactions, knownVersions[0]!) : none;
-    const narrowed = { ...clue, possible, isNarrowed };
+    const place = (relation: Placement['relation'], version: number) =>
+      this.#placements.push(placementOf(clue, relation, version, possible, known));
     if (possible.length === 1) {
-      this.#placements.push(placementOf(narrowed, 'read', possible[0]!, known));
+      place('read', possible[0]!);
       return 'pinned';
     }
     // Bounds may be too wide to show that the transaction saw two states of this row.
@@ -218,10 +236,10 @@ export class PredicateInference {
     }
     const { first = none, later, isExact } = this.#order.bounds(possible, all);
     if (first !== none) {
-      this.#placements.push(placementOf(narrowed, 'wr', first, known));
+      place('wr', first);
     }
     for (const version of later) {
-      this.#placements.push(placementOf(narrowed, 'rw', version, known));
+      place('rw', version);
     }
     return isExact ? 'exact' : 'open';
   }
@@ -239,10 +257,12 @@ export class PredicateInference {
   }
 
   /** In the graph, the earliest later versions are enough, because they lead to the others. */
-  #certainBounds(clue: Clue): Placement[] {
-    const { first = none, next } = this.#order.bounds(clue.possible, clue.all);
-    const upper = next.map((version) => placementOf(clue, 'rw', version, none));
-    return first === none ? upper : [placementOf(clue, 'wr', first, none), ...upper];
+  #certainPlacements(reader: number): Placement[] {
+    return this.#cluesOf(reader).flatMap((clue) => {
+      const { first = none, next } = this.#order.bounds(clue.possible, clue.all);
+      const upper = next.map((version) => placementOf(clue, 'rw', version));
+      return first === none ? upper : [placementOf(clue, 'wr', first), ...upper];
+    });
   }
 
   #reportUnrepeatable(clue: Clue, state: number): void {
@@ -260,24 +280,17 @@ export class PredicateInference {
   }
 }
 
+/** `possible` are the clue's states that remain under read atomic. */
 function placementOf(
-  clue: Clue & { readonly isNarrowed?: boolean },
+  clue: Clue,
   relation: Placement['relation'],
   version: number,
-  known: number,
+  possible = clue.possible,
+  known = none,
 ): Placement {
-  const { read, key, isMatch, possible, isNarrowed = false } = clue;
-  return {
-    read,
-    key,
-    isMatch,
-    transaction: read.transaction,
-    relation,
-    version,
-    known,
-    isNarrowed,
-    isOpen: possible.length > 1,
-  };
+  const { read, key, isMatch } = clue;
+  const [isNarrowed, isOpen] = [possible.length < clue.possible.length, possible.length > 1];
+  return { read, key, isMatch, transaction: read.transaction, relation, version, known, isNarrowed, isOpen };
 }
 
 /** If nothing would remain, the read contradicts its transaction, as the search will show. */

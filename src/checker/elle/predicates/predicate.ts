@@ -43,8 +43,9 @@ function isCondition([name, condition]: readonly [string, unknown]): boolean {
   if (!isPair) {
     return isValue(condition);
   }
-  const types = new Set(condition.filter((bound) => bound !== null).map(orderOf));
-  return types.size <= 1 && !types.has(undefined);
+  const [from, below] = condition;
+  const isBound = (bound: unknown): boolean => bound === null || orderOf(bound) === orderOf(from ?? below);
+  return isBound(from) && isBound(below) && (orderOf(from ?? below) !== undefined || (from ?? below) === null);
 }
 
 function isValue(raw: unknown): raw is Value {
@@ -78,7 +79,12 @@ export function isComparable(predicate: Predicate, key: Value, value: Value): bo
 
 /** `value` is undefined for a row that does not exist, which matches nothing. */
 export function matches(predicate: Predicate, key: Value, value: Value | undefined): boolean {
-  if (value === undefined || !meets(predicate.key, key) || !meets(predicate.value, value)) {
+  return meets(predicate.key, key) && matchesValue(predicate, value);
+}
+
+/** Like `matches`, for a row whose key is known to meet its condition. */
+export function matchesValue(predicate: Predicate, value: Value | undefined): boolean {
+  if (value === undefined || !meets(predicate.value, value)) {
     return false;
   }
   if (predicate.remainder === undefined) {
@@ -89,11 +95,12 @@ export function matches(predicate: Predicate, key: Value, value: Value | undefin
   return typeof signed === 'number' && ((signed % divisor) + divisor) % divisor === remainder;
 }
 
-function meets(condition: Predicate['key'], operand: Value): boolean {
+export function meets(condition: Predicate['key'], operand: Value): boolean {
   if (!isRange(condition)) {
     return condition === undefined || condition === operand;
   }
-  const [from, below] = condition;
+  const from = condition[0];
+  const below = condition[1];
   const order = orderOf(operand);
   return (
     (from === null || (order === orderOf(from) && from <= operand)) &&

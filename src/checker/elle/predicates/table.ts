@@ -4,30 +4,40 @@
 import { binarySearch } from '../../../base/binary-search.ts';
 import type { Transactions } from '../transactions.ts';
 import { none, type Value } from '../versions.ts';
-import { isRange, matches, type Ordered, orderOf, orderOfCondition, type Predicate, type Range } from './predicate.ts';
+import { isRange, meets, type Ordered, orderOf, orderOfCondition, type Predicate, type Range } from './predicate.ts';
 
 const columns = ['key', 'value'] as const;
 
-interface IndexEntry {
-  readonly operand: Ordered;
-  readonly key: number;
+type Column = (typeof columns)[number];
+type Order = ReturnType<typeof orderOf>;
+
+/** The keys or values of one order, ascending, each with its row. */
+interface Index {
+  readonly operands: readonly Ordered[];
+  readonly keys: readonly number[];
 }
 
 export class Table {
-  readonly #transactions: Transactions;
+  readonly #keyValues: readonly Value[];
   readonly #initial: readonly (Value | undefined)[];
+  /** The value of each version, or undefined if the row is absent in it. */
+  readonly #values: (Value | undefined)[];
   readonly #states: number[][];
-  readonly #indexes = new Map<string, readonly IndexEntry[]>();
-  #orders: Record<'key' | 'value', ReadonlySet<unknown>> | undefined;
+  readonly #indexes = { key: new Map<Order, Index>(), value: new Map<Order, Index>() };
+  /** The orders that occur in each column. */
+  readonly #orders = { key: new Set<Order>(), value: new Set<Order>() };
 
   /**
    * `initial` has the value of each key at the start. `intermediate` has 1 for each write that its
    * own transaction overwrote.
    */
-  constructor(transactions: Transactions, initial: readonly (Value | undefined)[], intermediate: Uint8Array) {
-    const { versions } = transactions;
-    this.#transactions = transactions;
+  constructor({ versions }: Transactions, initial: readonly (Value | undefined)[], intermediate: Uint8Array) {
+    this.#keyValues = versions.keyValues;
     this.#initial = initial;
+    this.#values = [...versions.values];
+    for (const version of versions.absences) {
+      this.#values[version] = undefined;
+    }
     this.#states = versions.keyValues.map(() => [none]);
     for (let version = 0; version < versions.count; version++) {
       const write = versions.writers.at(version);
@@ -35,72 +45,76 @@ export class Table {
         this.#states[versions.keys.at(version)]!.push(version);
       }
     }
+    for (const column of columns) {
+      this.#forEachOperand(column, (operand) => this.#orders[column].add(orderOf(operand)));
+    }
   }
 
   statesOf(key: number): readonly number[] {
     return this.#states[key]!;
   }
 
-  matches(predicate: Predicate, key: number, state: number): boolean {
-    return matches(predicate, this.#transactions.versions.keyValues[key]!, this.#valueOf(key, state));
+  valueIn(key: number, state: number): Value | undefined {
+    return state === none ? this.#initial[key] : this.#values[state];
   }
 
   /** Whether the predicate's ranges can be compared with every key and value in the table. */
   isComparable(predicate: Predicate): boolean {
-    const { keyValues } = this.#transactions.versions;
-    this.#orders ??= {
-      key: new Set(keyValues.map(orderOf)),
-      value: new Set(
-        this.#states.flatMap((states, key) => states.flatMap((state) => this.#valueOf(key, state) ?? []).map(orderOf)),
-      ),
-    };
     return columns.every((column) => {
       const order = isRange(predicate[column]) ? orderOfCondition(predicate[column]) : undefined;
-      return order === undefined || this.#orders![column].isSubsetOf(new Set([order]));
+      const orders = this.#orders[column];
+      return order === undefined || orders.size === Number(orders.has(order));
     });
   }
 
-  /** Returns each key that may have a matching version, and perhaps others. */
-  candidates(predicate: Predicate): Iterable<number> {
-    for (const column of columns) {
-      const condition = predicate[column];
-      const order = orderOfCondition(condition);
-      if (order !== undefined) {
-        const index = this.#indexes.getOrInsertComputed(`${column} ${order}`, () => this.#index(column, order));
-        return keysIn(index, condition as Range | Ordered);
+  /** Returns keys that meet the predicate's condition, among them all with a matching state. */
+  candidates({ key, value }: Predicate): readonly number[] {
+    const byKey = this.#lookUp('key', key);
+    if (byKey !== null) {
+      return byKey;
+    }
+    const others = new Set(this.#lookUp('value', value) ?? this.#states.keys());
+    return [...others].filter((each) => meets(key, this.#keyValues[each]!));
+  }
+
+  /** Returns null if the condition has no bound. */
+  #lookUp(column: Column, condition: Predicate[Column]): number[] | null {
+    const order = orderOfCondition(condition);
+    if (order === undefined) {
+      return null;
+    }
+    const { operands, keys } = this.#indexes[column].getOrInsertComputed(order, () => this.#index(column, order));
+    const [from, below] = isRange(condition) ? condition : ([condition, undefined] as [Range[0], undefined]);
+    const start = from === null ? 0 : binarySearch(0, keys.length, (i) => operands[i]! >= from);
+    let end = start;
+    while (
+      end < keys.length &&
+      (below === undefined ? operands[end] === from : below === null || operands[end]! < below)
+    ) {
+      end++;
+    }
+    return keys.slice(start, end);
+  }
+
+  #index(column: Column, order: Order): Index {
+    const entries: { readonly operand: Ordered; readonly key: number }[] = [];
+    this.#forEachOperand(column, (operand, key) => {
+      if (orderOf(operand) === order) {
+        entries.push({ operand: operand as Ordered, key });
       }
-    }
-    return this.#states.keys();
+    });
+    entries.sort((a, b) => (a.operand < b.operand ? -1 : Number(a.operand > b.operand)));
+    return { operands: entries.map(({ operand }) => operand), keys: entries.map(({ key }) => key) };
   }
 
-  #index(column: 'key' | 'value', order: string): IndexEntry[] {
-    const { versions } = this.#transactions;
-    const entries = versions.keyValues.flatMap((name, key) => {
-      const operands =
-        column === 'key' ? [name] : [none, ...versions.versionsOf(key)].map((state) => this.#valueOf(key, state));
-      return operands.filter((operand) => orderOf(operand) === order).map((operand) => ({ operand, key }));
-    }) as IndexEntry[];
-    return entries.sort((a, b) => (a.operand < b.operand ? -1 : Number(a.operand > b.operand)));
+  #forEachOperand(column: Column, visit: (operand: Value, key: number) => void): void {
+    this.#keyValues.forEach((name, key) => {
+      for (const state of column === 'key' ? [none] : this.#states[key]!) {
+        const operand = column === 'key' ? name : this.valueIn(key, state);
+        if (operand !== undefined) {
+          visit(operand, key);
+        }
+      }
+    });
   }
-
-  #valueOf(key: number, state: number): Value | undefined {
-    const { versions } = this.#transactions;
-    if (state === none) {
-      return this.#initial[key];
-    }
-    return versions.absences.has(state) ? undefined : versions.values[state];
-  }
-}
-
-function keysIn(index: readonly IndexEntry[], condition: Range | Ordered): Set<number> {
-  const first = (isReached: (operand: Ordered) => boolean): number =>
-    binarySearch(0, index.length, (i) => isReached(index[i]!.operand));
-  const [from, below] = isRange(condition) ? condition : [condition, undefined];
-  const start = first((operand) => from === null || operand >= from);
-  const end = first((operand) => (below === undefined ? operand > from : below !== null && operand >= below));
-  const keys = new Set<number>();
-  for (let i = start; i < end; i++) {
-    keys.add(index[i]!.key);
-  }
-  return keys;
 }

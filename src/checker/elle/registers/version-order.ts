@@ -27,7 +27,8 @@ export function knownVersionOrder(
   const edges = new Map(reported);
   for (const [key, replaced] of updateEdges(transactions)) {
     const all = [...(reported.get(key) ?? []), ...replaced];
-    if (findVersionCycles(all, none).length === 0) {
+    const isAcyclic = all.length === 1 ? all[0]!.from !== all[0]!.to : findVersionCycles(all, none).length === 0;
+    if (isAcyclic) {
       edges.set(key, all);
     }
   }
