@@ -39,6 +39,7 @@ describe('docs/evidence.md', () => {
   it.each([
     ['| First blind test', 'The first blind test'],
     ['| Second blind test', 'The second blind test'],
+    ['| Third blind test', 'The third blind test'],
     ['- **Raft libraries', 'Raft libraries, before tuning'],
     ['| Raft libraries', 'Raft libraries, after tuning'],
     ["| [etcd's own list", "etcd's own list, after tuning"],
@@ -48,7 +49,9 @@ describe('docs/evidence.md', () => {
   });
 
   it('counts the invalid runs of the blind tests', () => {
-    const cases = ['The first blind test', 'The second blind test'].flatMap((title) => recordOf(title).cases);
+    const cases = ['first', 'second', 'third']
+      .map((nth) => `The ${nth} blind test`)
+      .flatMap((title) => recordOf(title).cases);
     const stored = cases.map(loadResult) as { version: string; counts: { valid: number; invalid: number } }[];
     expect(rowsOf(page, '| Release | Invalid runs |').map((cells) => cells.slice(0, 2).join('|'))).toEqual(
       stored.map(({ version, counts: { valid, invalid } }) =>

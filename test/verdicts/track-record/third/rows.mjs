@@ -24,6 +24,7 @@ const rows = [
   { ticket: '15247', find: outOfReach, miss: 'Out of reach. The module has no leases.' },
   {
     ticket: '20271',
+    miss: 'Not reached. In no failed run did a defragmentation overlap the installation of a snapshot.',
     find: (run) =>
       findStart(run, (log, node) => {
         const isDamaged = hasOldDatabase(run.logOf(node)) || /^panic: .*bbolt/ms.test(run.logOf(node));
@@ -45,16 +46,19 @@ const rows = [
   },
   {
     ticket: '6053',
+    miss: 'Not reached. Servers were stopped cleanly 14 times, and no failed run had that during a catch-up.',
     find: (run) =>
       hasDiverged(run) &&
       findStart(
         run,
         (log, node) =>
-          /Catchup for stream.*Initiating Shutdown/is.test(log) && `${node} was stopped cleanly during a catch-up`,
+          /Initiating Shutdown.*(Error applying entries|Catchup for stream)/s.test(log) &&
+          `${node} was stopped cleanly during a catch-up`,
       ),
   },
   {
     ticket: '6061',
+    miss: 'Not reached. In no failed run did a clean stop interrupt the setup of a stream.',
     find: (run) =>
       hasDiverged(run) &&
       findStart(
