@@ -43,14 +43,7 @@ export interface Rows {
 export function examineRead(read: PredicateRead, rows: Rows, report: ReportAnomaly): Examination {
   const { transactions, table } = rows;
   const { transaction, predicate, form } = read;
-  const { keys, writes, operands, starts } = transactions;
-  /** For each key, the transaction's last write before the read, or `none` if it was returned. */
-  const known = new Map<number, number>();
-  for (let mop = starts[transaction]!; mop < read.end; mop++) {
-    if (writes[mop] === 1 || mop >= read.start) {
-      known.set(keys[mop]!, mop < read.start ? operands[mop]! : none);
-    }
-  }
+  const known = knownRows(transactions, read);
   const isOwn = (state: number): boolean => state !== none && writerOf(transactions, state) === transaction;
   reportWrongRows(transactions, read, report);
 
@@ -86,6 +79,21 @@ export function examineRead(read: PredicateRead, rows: Rows, report: ReportAnoma
   }
   const clues = isComplete ? cluesOfCount(read, rows, { certainRows, misses }, report) : null;
   return { clues: clues ?? [], isComplete: clues !== null, work };
+}
+
+/**
+ * Maps keys to the transaction's last write before the read, or to `none` if they were returned.
+ */
+function knownRows({ keys, writes, operands, starts }: Transactions, read: PredicateRead): Map<number, number> {
+  const known = new Map<number, number>();
+  for (let mop = starts[read.transaction]!; mop < read.end; mop++) {
+    if (mop >= read.start) {
+      known.set(keys[mop]!, none);
+    } else if (writes[mop] === 1) {
+      known.set(keys[mop]!, operands[mop]!);
+    }
+  }
+  return known;
 }
 
 /**
