@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 // Open-loop load on three nodes, on the simulated clock.
 

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

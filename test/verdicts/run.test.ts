@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

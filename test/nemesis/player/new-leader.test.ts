@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { expect, it } from 'vitest';
 import { sleep } from '../../../src/base/ports/clock.ts';
