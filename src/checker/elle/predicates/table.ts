@@ -3,7 +3,7 @@
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import type { Transactions } from '../transactions.ts';
-import { none, type Value } from '../versions.ts';
+import { none, type Value, type Versions } from '../versions.ts';
 import { isRange, meets, type Ordered, orderOf, orderOfCondition, type Predicate, type Range } from './predicate.ts';
 
 const columns = ['key', 'value'] as const;
@@ -22,6 +22,7 @@ export class Table {
   readonly #initial: readonly (Value | undefined)[];
   /** The value of each version, or undefined if the row is absent in it. */
   readonly #values: (Value | undefined)[];
+  readonly #versionKeys: Versions['keys'];
   readonly #states: number[][];
   readonly #indexes = { key: new Map<Order, Index>(), value: new Map<Order, Index>() };
   /** The orders that occur in each column. */
@@ -33,6 +34,7 @@ export class Table {
    */
   constructor({ versions }: Transactions, initial: readonly (Value | undefined)[], intermediate: Uint8Array) {
     this.#keyValues = versions.keyValues;
+    this.#versionKeys = versions.keys;
     this.#initial = initial;
     this.#values = [...versions.values];
     for (const version of versions.absences) {
@@ -108,13 +110,11 @@ export class Table {
   }
 
   #forEachOperand(column: Column, visit: (operand: Value, key: number) => void): void {
-    this.#keyValues.forEach((name, key) => {
-      for (const state of column === 'key' ? [none] : this.#states[key]!) {
-        const operand = column === 'key' ? name : this.valueIn(key, state);
-        if (operand !== undefined) {
-          visit(operand, key);
-        }
-      }
-    });
+    const visitDefined = (operand: Value | undefined, key: number) => operand !== undefined && visit(operand, key);
+    (column === 'key' ? this.#keyValues : this.#initial).forEach(visitDefined);
+    // A transaction also sees its own intermediate writes, which are no states.
+    for (let version = 0; column === 'value' && version < this.#values.length; version++) {
+      visitDefined(this.#values[version], this.#versionKeys.at(version));
+    }
   }
 }

@@ -410,6 +410,15 @@ describe('nothing is invented', () => {
     });
   });
 
+  it('from a count of a value that the transaction overwrites later', () => {
+    const steps = [
+      ['w', 'x', 15],
+      ['count', teens, 1],
+      ['w', 'x', 1],
+    ];
+    expect(check('read-committed', [steps]).anomalies).toEqual([]);
+  });
+
   it('from a delete that found no row', () => {
     const history = [
       [
