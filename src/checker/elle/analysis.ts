@@ -54,7 +54,7 @@ export interface UnreturnedRow {
   describe(): string;
 }
 
-/** What the predicate reads of a history show. */
+/** The facts that a history's predicate reads show. */
 export interface PredicateFacts {
   readonly count: number;
   /** For each view (`predicates/views.ts`), the number of reads that it checks in full. */

@@ -31,7 +31,7 @@ interface Placement extends Sighting, InferredRead {
   readonly isOpen: boolean;
 }
 
-/** What a transaction's reads of single keys and its returned rows show. */
+/** The facts from a transaction's reads of single keys and its returned rows. */
 interface Knowledge {
   readonly writers: ReadonlySet<number>;
   /** The keys whose initial state it read. It has missed all their writers. */
@@ -70,7 +70,7 @@ export class PredicateInference {
           isExact &&= precision !== 'open';
           isPinned &&= precision === 'pinned';
         }
-        // Where phantoms are allowed, a range needs only the first version that it may have seen.
+        // A level that allows phantoms needs only the first version that a range may have seen.
         const hasFirst = ({ possible }: Clue): boolean => possible.length === 1 || possible.includes(none);
         const isRange = read.form !== 'absence';
         const isLoose = isComplete && clues.every((clue) => isRange && hasFirst(clue));

@@ -1,5 +1,5 @@
 // Reads the micro-operations that say something about rows which they do not name. The rows that a
-// predicate read returned become ordinary reads. What remains is kept as a `PredicateRead`.
+// predicate read returned become ordinary reads. The rest is kept as a `PredicateRead`.
 
 import { stringify } from '../../../base/stringify.ts';
 import { isRecord } from '../../../base/value-checks.ts';

@@ -46,7 +46,7 @@ export interface Accesses {
   readonly simultaneous?: ReadonlySet<number>;
 }
 
-/** What a predicate read shows about a row that it did not return. */
+/** A predicate read's view of a row that it did not return. */
 export interface InferredRead {
   readonly transaction: number;
   readonly key: number;
