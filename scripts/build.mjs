@@ -1,10 +1,10 @@
 // Builds everything into dist/: `npm run build`. As `prepare`, it also runs after `npm install` and
 // before `npm pack` in a clone, and when a project installs this package from a git URL.
 //
-//   dist/           src/, compiled module by module
+//   dist/           src/, compiled module by module, for images and the light packages
 //   dist/types/     its type declarations
 //   dist/commonjs/  the entry points for `require`
-//   dist/bundle/    the modules of `check FILE` in a few files, which load faster
+//   dist/bundle/    the entry points and their shared chunks: what users run (bundle.ts)
 //   dist/browser/   the scripts and styles of the HTML pages
 //   dist/examples/  the examples, compiled for tests and images
 //
@@ -23,7 +23,8 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join, posix, relative, sep } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { commonJsEntry, moduleOf } from './packages/entries.ts';
 
 process.chdir(join(import.meta.dirname, '..'));
 
@@ -72,7 +73,7 @@ async function build() {
   writeEntryPoints();
   await bundlePages();
   await bundleProbe();
-  await bundleCheck();
+  await (await import('./bundle.ts')).bundle();
   compile('examples/tsconfig.build.json');
   removeStaleOutput('dist');
 
@@ -90,6 +91,7 @@ function hashInputs() {
     'tsconfig.json',
     'tsconfig.build.json',
     'scripts/build.mjs',
+    'scripts/bundle.ts',
     ...listFiles('src'),
     ...listFiles('examples').filter((path) => /\.(ts|json)$/.test(path)),
   ];
@@ -132,9 +134,8 @@ function writeEntryPoints() {
 
   const entries = Object.values(manifest.exports).filter((entry) => typeof entry === 'object');
   for (const entry of entries) {
-    const esModule = posix.relative('dist/commonjs', entry.import.default);
-    write(entry.require.default, `module.exports = require('./load.cjs')('${esModule}');\n`);
-    write(entry.import.types, `export * from './${basename(esModule)}';\n`);
+    write(entry.require.default, commonJsEntry(entry));
+    write(entry.import.types, `export * from './${basename(moduleOf(entry))}.js';\n`);
   }
 }
 
@@ -171,51 +172,6 @@ async function bundleProbe() {
 }
 
 /**
- * Bundles the command line for `check FILE`; src/cli/main.ts says when it is used. The imports that
- * lead to the rest of the harness stay imports, because such a check executes none of their code.
- */
-async function bundleCheck() {
-  const rolldown = await import('rolldown');
-  const harness =
-    /\/(commands\/(?!check)[\w-]+|folder|worker|load-module|config-names|run-options|secret-options)\.js$/;
-  const dir = 'dist/bundle';
-  const fromBundle = (/** @type {string} */ file) => relative(dir, file).replaceAll(sep, '/');
-
-  /** @type {import('rolldown').Plugin} */
-  const relocate = {
-    name: 'relocate',
-    resolveId: (path, importer = '') =>
-      harness.test(path) ? { id: fromBundle(join(dirname(importer), path)), external: true } : null,
-    // Modules find their files and subprocesses relative to their own URL, so each keeps it.
-    transform: (code, file) =>
-      code.replaceAll('import.meta.url', `new URL(${JSON.stringify(fromBundle(file))}, import.meta.url).href`),
-  };
-  const { output } = await rolldown.build({
-    input: 'dist/cli/execute.js',
-    platform: 'node',
-    makeAbsoluteExternalsRelative: false,
-    plugins: [relocate],
-    output: {
-      dir,
-      cleanDir: true,
-      // CommonJS loads faster than ES modules. Names stay, for stack traces.
-      format: 'cjs',
-      exports: 'named',
-      entryFileNames: '[name].cjs',
-      chunkFileNames: '[name].cjs',
-      minify: { mangle: false, compress: false },
-    },
-  });
-
-  const modules = output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []));
-  const packages = new Set(modules.flatMap((path) => /^.*node_modules[\\/][^\\/]+/.exec(path) ?? []));
-  for (const folder of packages) {
-    const license = readdirSync(folder).find((name) => name.startsWith('LICENSE'));
-    cpSync(`${folder}/${license}`, `${dir}/LICENSE-${basename(folder)}.txt`);
-  }
-}
-
-/**
  * The compiler leaves the output of moved and deleted sources behind, where it would still load.
  */
 function removeStaleOutput(folder) {
@@ -233,6 +189,9 @@ function removeStaleOutput(folder) {
 }
 
 function isStale(output) {
+  if (output.startsWith('dist/bundle/')) {
+    return false;
+  }
   for (const [pattern, source] of sourcePatterns) {
     if (pattern.test(output)) {
       return !existsSync(output.replace(pattern, source));

@@ -22,8 +22,9 @@ const testStatus = run(['node_modules/vitest/vitest.mjs', 'run', ...selection], 
   NODE_DISABLE_COMPILE_CACHE: '1',
 });
 
-// Source maps are added only now, or each process would copy all of them into its coverage. They
-// shift no code, and without its stamp the next build removes them.
+// The bundle has source maps. The compiled modules get theirs only now, or each process would copy
+// all of them into its coverage. They shift no code, and without its stamp the next build removes
+// them.
 rmSync('dist/.build-stamp', { force: true });
 run(['node_modules/typescript-native/bin/tsc', '--project', 'tsconfig.build.json', '--inlineSourceMap']);
 const reportStatus = run([

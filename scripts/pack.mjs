@@ -13,6 +13,7 @@ import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
+import { commonJsEntry, moduleOf } from './packages/entries.ts';
 import { withPackageLinks } from './packages/links.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -41,23 +42,19 @@ async function pack(assemble) {
 async function assemblePart(part, folder) {
   const source = join(root, 'scripts/packages', part);
   const own = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
-  const entry = main.exports[`./${part}`];
+  const entry = unbundled(main.exports[`./${part}`]);
   const subpaths = Object.entries(main.exports)
     .filter(([path]) => path.startsWith(`./${part}/`))
-    .map(([path, subpath]) => [path.slice(`./${part}/`.length), subpath]);
+    .map(([path, subpath]) => [path.slice(`./${part}/`.length), unbundled(subpath)]);
   const entries = [entry, ...subpaths.map(([, subpath]) => subpath)];
   const code = await moduleGraph([...entries.map((each) => each.import.default), ...Object.values(own.bin ?? {})]);
   const declarations = entries.flatMap((each) => declarationFiles(each.import.types));
-  const files = [
-    ...code.files,
-    ...declarations,
-    ...entries.map((each) => each.require.default),
-    'dist/commonjs/load.cjs',
-    'dist/types/package.json',
-    'LICENSE',
-  ];
+  const files = [...code.files, ...declarations, 'dist/commonjs/load.cjs', 'dist/types/package.json', 'LICENSE'];
   for (const file of files) {
     write(file, readFileSync(join(root, file), 'utf8'));
+  }
+  for (const each of entries) {
+    write(each.require.default, commonJsEntry(each));
   }
 
   // The README, and the pages of docs/ that it links to: from their paths to those in the package.
@@ -100,6 +97,11 @@ async function assemblePart(part, folder) {
     mkdirSync(dirname(join(folder, file)), { recursive: true });
     writeFileSync(join(folder, file), text.replaceAll(names, '@raft-chaos/'));
   }
+}
+
+/** A light package has the compiled modules, because the bundle's chunks also hold the harness. */
+function unbundled(entry) {
+  return { ...entry, import: { ...entry.import, default: `./dist/${moduleOf(entry)}.js` } };
 }
 
 /**

@@ -1,5 +1,6 @@
 // Counts and times the clients' calls. Each call is added once, when its outcome is final.
 
+import { distinct } from '../base/multimap.ts';
 import { quantilesOf, sumOf } from '../base/numbers.ts';
 import { TimeList } from '../base/time-list.ts';
 import type { Operation } from '../history/operation.ts';
@@ -119,7 +120,7 @@ export class CallStats {
       this.underLoad.succeeded += Number(isOk);
       this.underLoad.hasSucceededBeforeHeal ||= isOk && end.phase === 'load';
     }
-    for (const kind of new Set(faults)) {
+    for (const kind of distinct(faults)) {
       const tally = this.#duringFaults.getOrInsertComputed(kind, () => ({ ok: 0, all: 0 }));
       tally.all++;
       tally.ok += Number(isOk);
@@ -157,7 +158,8 @@ export class CallStats {
       this.requests.unserved.push(beginNs);
     }
     // A request that followed a redirect was sent to both nodes.
-    for (const node of new Set([invocation.node, completion.node ?? invocation.node])) {
+    const { node: last = invocation.node } = completion;
+    for (const node of last === invocation.node ? [last] : [invocation.node, last]) {
       const times = this.requests.unservedByNode.getOrInsertComputed(node, () => ({
         began: new TimeList(),
         ended: new TimeList(),

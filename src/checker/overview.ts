@@ -2,6 +2,7 @@
 // counts of its calls. It reads one operation at a time, and keeps no client's operation beyond the
 // end of its call, so the history need not fit in memory.
 
+import { distinct } from '../base/multimap.ts';
 import { TimeList } from '../base/time-list.ts';
 import { isEvent, isEventEnd } from '../history/events.ts';
 import { faultEventOf } from '../history/fault-events.ts';
@@ -109,7 +110,7 @@ export class OverviewBuilder {
 
   #begin(invocation: Operation): BegunCall {
     const isLocal = this.#traits.isLocal(invocation);
-    const keys = [...new Set(this.#traits.keysOf(invocation))];
+    const keys = distinct(this.#traits.keysOf(invocation));
     const groups = this.#groups.holdersOfAll(keys);
     return { invocation, isLocal, keys, groups, phase: this.#phase, faults: this.#activeFaults };
   }

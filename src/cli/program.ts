@@ -5,7 +5,7 @@
 import { Command, CommanderError } from 'commander';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { escapeForLog } from '../base/escape.ts';
-import { packageVersion } from '../controller/versions.ts';
+import { packageVersion } from '../base/real/package-folder.ts';
 import { errorToJson, exitStatus, statusOfError } from '../runner/status.ts';
 import { addConfigHook, rejectRepeatedOptions } from './config.ts';
 import { examplesOf, helpConfiguration, helpText, helpWidth } from './help.ts';

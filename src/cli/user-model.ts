@@ -1,4 +1,5 @@
 import { UsageError } from '../base/errors.ts';
+import { ownModule } from '../base/real/own-module.ts';
 import { loadModule } from '../controller/spec/load-module.ts';
 import type { Model } from '../model/model.ts';
 
@@ -18,4 +19,4 @@ export async function loadUserModel({ file }: UserModelParameters): Promise<Mode
 }
 
 /** The URL from which the worker threads import this module. */
-export const userModelModule = import.meta.url;
+export const userModelModule = ownModule('./user-model.ts', import.meta.url).href;

@@ -1,9 +1,10 @@
 // Finds the origin of a crash of a node that is written directly for the simulator: the innermost
-// frame in the code under test. No source maps are applied here.
+// frame in the code under test. The user's source maps are not applied here.
 
 import { relative } from 'node:path';
 import { packageFolder } from '../base/real/package-folder.ts';
 import { parseStack } from '../base/subprocess/call-stack.ts';
+import { withSourceFiles } from '../base/subprocess/source-files.ts';
 import type { CrashOrigin } from '../checker/health/crashes.ts';
 
 /**
@@ -28,7 +29,7 @@ export function originOfError(error: Error): CrashOrigin {
 }
 
 function originInStack(stack: string): CrashOrigin | undefined {
-  const location = parseStack(stack).find(isSystemCode);
+  const location = parseStack(withSourceFiles(stack)).find(isSystemCode);
   if (location === undefined) {
     return undefined;
   }

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { packageVersion } from '../base/real/package-folder.ts';
 
 /** Version information for this program and its environment. */
 export function versions(): Readonly<Record<string, string>> {
@@ -44,16 +45,12 @@ function buildDigest(): string {
 function hashSourceFiles(): string {
   const root = fileURLToPath(new URL('..', import.meta.url));
   // Skip what the npm package omits, so that the package and a Git checkout have the same hash.
-  const isProgram = (name: string): boolean => /\.[jt]s$/.test(name) && !/^(examples|types)/.test(name);
+  // The bundle only repeats the modules.
+  const isProgram = (name: string): boolean => /\.[jt]s$/.test(name) && !/^(bundle|examples|types)/.test(name);
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(isProgram);
   const hash = createHash('sha256');
   for (const name of files.sort()) {
     hash.update(`${name}\0`).update(readFileSync(join(root, name)));
   }
   return hash.digest('hex').slice(0, 16);
-}
-
-export function packageVersion(): string {
-  const json = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(json) as { version: string }).version;
 }

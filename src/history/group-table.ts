@@ -1,3 +1,4 @@
+import { distinct } from '../base/multimap.ts';
 import type { GroupValue } from './event-values.ts';
 
 /** What the `group` events of a history have said so far. */
@@ -20,8 +21,8 @@ export class GroupTable {
    * so that the operation may need any group.
    */
   holdersOfAll(keys: readonly string[]): readonly string[] {
-    const holders = keys.map((key) => this.holdersOf(key));
-    return holders.some(({ length }) => length === 0) ? [] : [...new Set(holders.flat())];
+    const isKnown = keys.every((key) => this.holdersOf(key).length > 0);
+    return isKnown ? distinct(keys.flatMap((key) => this.holdersOf(key))) : [];
   }
 
   /** Returns whether anything has changed besides the group's keys. */

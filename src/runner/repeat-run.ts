@@ -2,6 +2,7 @@
 // report, it is simulated again from its spec, this time with tracing.
 
 import { asChaosError, ChaosError } from '../base/errors.ts';
+import { ownModule } from '../base/real/own-module.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
 import { maxLoadMs } from '../controller/spec/run-spec.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
@@ -25,7 +26,7 @@ const storedRunCostFactor = 5;
 export async function repeatRunIn(pool: SimulationPool, task: RepeatTask, context: Context): Promise<RunResult> {
   const options = { timeLimitMs: storedRunCostFactor * maxLoadMs(task.options), context };
   try {
-    return await pool.run(new URL(import.meta.url), task, options);
+    return await pool.run(ownModule('./repeat-run.ts', import.meta.url), task, options);
   } catch (thrown) {
     const result = failedResult(asChaosError(thrown, 'run'), task.options.seed);
     context.emit({ type: 'run', result });

@@ -27,6 +27,7 @@ const simulated = reachableFrom(
 
 /** The files that use real time, randomness or I/O on purpose, with the reason. */
 const exceptions: Readonly<Record<string, string>> = {
+  'base/subprocess/source-files.ts': 'reads the source maps of this build, which never change',
   'simulator/world/clock.ts': 'lets promise continuations run',
   'raft/checksum.ts': 'computes checksums with node:zlib, which has no other effect',
   'raft/codec/plain-data.ts': 'encodes the `Buffer` and `Date` values that it is given',

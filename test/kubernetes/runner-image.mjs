@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { packageVersion } from '../../dist/controller/versions.js';
+import { packageVersion } from '../../dist/base/real/package-folder.js';
 
 const registry = process.env.RAFT_CHAOS_REGISTRY;
 if (!registry) {

@@ -3,7 +3,6 @@
 // anything outside it. Therefore symbolic links are not followed, and pipes and devices are not
 // opened. The folder itself may be a link, because the user named it.
 
-import { randomUUID } from 'node:crypto';
 import {
   closeSync,
   constants,
@@ -148,7 +147,7 @@ function createTempFile(path: string): { readonly file: number; readonly tempora
   if (stats !== undefined && !stats.isFile()) {
     throw unsafeFileError(path, `is ${describeFileType(stats)}; refusing to overwrite it`);
   }
-  const temporary = `${path}.${randomUUID()}.part`;
+  const temporary = `${path}.${crypto.randomUUID()}.part`;
   const { O_WRONLY, O_CREAT, O_EXCL } = constants;
   return { file: openSync(temporary, O_WRONLY | O_CREAT | O_EXCL | noFollow, 0o666), temporary };
 }

@@ -1,7 +1,6 @@
 // `runs/latest` is a symlink to the newest run. On Windows, and on file systems without symlinks, a
 // text file names the run instead, and commands resolve `runs/latest` through that file.
 
-import { randomUUID } from 'node:crypto';
 import { existsSync, lstatSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { ChaosError, writeError } from '../errors.ts';
@@ -37,7 +36,7 @@ export function updateLatest(folder: string): void {
 
 /** Replaces a symlink atomically. Returns false if that fails. */
 function tryReplaceLink(link: string, target: string): boolean {
-  const temporary = `${link}.${randomUUID()}`;
+  const temporary = `${link}.${crypto.randomUUID()}`;
   try {
     symlinkSync(target, temporary);
     renameSync(temporary, link);

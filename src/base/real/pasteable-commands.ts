@@ -2,10 +2,9 @@
 // global installation puts that name on PATH, so commands are adapted when they are printed.
 
 import { realpathSync } from 'node:fs';
-import { delimiter, join, relative, sep } from 'node:path';
+import { delimiter, extname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { shellQuote, shellSplit } from '../escape.ts';
-import { ownModule } from './own-module.ts';
 
 /** Matches a command after a colon or in backticks. */
 const commandPattern =
@@ -27,7 +26,7 @@ export function pasteable(command: string): string {
 
 /** Returns the command that starts this installation of raft-chaos from the current folder. */
 function launcher(): string {
-  const program = fileURLToPath(ownModule('../../cli/main.ts', import.meta.url));
+  const program = fileURLToPath(new URL(`../../cli/main${extname(import.meta.url)}`, import.meta.url));
 
   // Use the bare name if PATH leads to this installation. Skip `node_modules/.bin`, which a package
   // manager adds to the PATH of this process, but not to that of the user's shell.

@@ -3,11 +3,14 @@
 
 import { asChaosError } from '../errors.ts';
 import { Interrupt } from '../interrupt.ts';
+import { cacheCompiledModules } from '../real/code-cache-folder.ts';
 import { redactData } from '../secrets/secrets.ts';
 import { type SubprocessRequest, type SubprocessResponse, type TaskContext, watchdogFd } from './subprocess.ts';
 import { startWatchdog } from './watchdog.ts';
 
 type Handler = (task: unknown, context: TaskContext<unknown>) => Promise<unknown>;
+
+cacheCompiledModules();
 
 const context: TaskContext<unknown> = {
   interrupt: new Interrupt(),

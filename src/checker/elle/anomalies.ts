@@ -192,9 +192,12 @@ export function transitiveClosure(
 }
 
 const generalizations = transitiveClosure(anomalyNames, (name) => directImplications.get(name) ?? []);
-const specialCases = transitiveClosure(anomalyNames, (name) =>
-  anomalyNames.filter((other) => directImplications.get(other)?.includes(name)),
-);
+const specialCases = new Map(anomalyNames.map((name) => [name, new Set<string>()]));
+for (const [name, implied] of generalizations) {
+  for (const general of implied) {
+    specialCases.get(general)?.add(name);
+  }
+}
 
 /** Returns the given anomalies plus every anomaly they imply. */
 export function withImplied(anomalies: Iterable<string>): Set<string> {

@@ -49,10 +49,10 @@ export function configure(command: Command, exit: Exit): void {
 }
 
 /**
- * A file counts as small if its size is at most this fraction of the heap limit: 1 MB for a heap of
- * 4 GB. Loading it cannot exhaust the heap, and the checkers limit the memory of their searches.
+ * A file counts as small if its size is at most this fraction of the heap limit: 21 MB for a heap
+ * of 4 GB. Loading it cannot exhaust the heap, and the checkers limit the memory of their searches.
  */
-const smallFileShare = 1 / 4000;
+const smallFileShare = 1 / 200;
 
 /** A compressed file is never small, because its size says little about that of its history. */
 function isSmallFile(path: string): boolean {

@@ -10,7 +10,6 @@ import { parseOptions } from '../../base/options.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
 import type { CheckerOptions } from '../../controller/check/checker-options.ts';
-import { readRunHistory, runFiles } from '../../controller/store/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -52,10 +51,7 @@ export function configure(command: Command): void {
 async function exportHistory(path: string, args: ExportArguments): Promise<void> {
   const { format, output, nilRead, failedCas } = args;
   const terminal = new Terminal();
-  if (output !== undefined) {
-    requireOtherFile(output, path);
-  }
-  const { warnings, cut, ...input } = readInput(path, args);
+  const { warnings, cut, ...input } = await readInput(path, args);
   if (cut !== undefined && !args.partial) {
     throw new UsageError('bad-history', cut.sentence, {
       remedy: 'An export would hide that. Pass --partial to export the rest, and check the result with --partial too.',
@@ -71,9 +67,8 @@ async function exportHistory(path: string, args: ExportArguments): Promise<void>
 }
 
 /** Compares the files themselves, since links give one file many paths. */
-function requireOtherFile(output: string, path: string): void {
-  const inputs = isFolder(path) ? Object.values(runFiles).map((name) => join(path, name)) : [path];
-  const identity = identityOf(output);
+function requireOtherFile(output: string | undefined, inputs: readonly string[]): void {
+  const identity = output === undefined ? null : identityOf(output);
   if (identity !== null && inputs.some((input) => identityOf(input) === identity)) {
     throw new UsageError('bad-option', `--output ${output} would replace the input`, {
       remedy: 'Choose another path for the output.',
@@ -87,11 +82,19 @@ function identityOf(path: string): string | null {
   return stats?.isFile() ? `${stats.dev}:${stats.ino}` : null;
 }
 
-function readInput(path: string, { from, rename, timeUnit, ambiguousCells }: ExportArguments): HistoryFile {
+async function readInput(path: string, args: ExportArguments): Promise<HistoryFile> {
+  const { from, rename, timeUnit, ambiguousCells, output } = args;
   const values = parseOptions(fileOptions, { rename, timeUnit, ambiguousCells });
   if (!isFolder(path)) {
+    requireOtherFile(output, [path]);
     return readHistory(path, from, readOptionsOf(values));
   }
+  // Reading a run takes much of the harness, which is slow to load.
+  const { readRunHistory, runFiles } = await import('../../controller/store/run-folder.ts');
+  requireOtherFile(
+    output,
+    Object.values(runFiles).map((name) => join(path, name)),
+  );
   rejectOptions(fileOptions, values, 'a history file');
   return readRunHistory(path);
 }

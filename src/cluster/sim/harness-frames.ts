@@ -1,4 +1,5 @@
 import { isHarnessFrame, parseStack } from '../../base/subprocess/call-stack.ts';
+import { withSourceFiles } from '../../base/subprocess/source-files.ts';
 import { isLibraryCode } from '../stack-origin.ts';
 
 /** Matches a frame of a stack that is quoted on one line, as JSON loggers print it. */
@@ -13,7 +14,7 @@ const plainFrame = /^ +at .*/gm;
  */
 export function withoutHarnessFrames(output: string): string {
   const isHidden = (frame: string): boolean => parseStack(frame).some((location) => isLibraryCode(location) === false);
-  return output
+  return withSourceFiles(output)
     .replace(quotedFrame, (quoted, frame: string) => (isHarnessFrame(frame) ? '' : quoted))
     .replace(plainFrame, (frame) => (isHidden(frame) ? '    at <anonymous>' : frame));
 }

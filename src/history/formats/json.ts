@@ -20,7 +20,7 @@ const json = JSON as unknown as {
 export function parseJson(text: string): unknown {
   const value: unknown = JSON.parse(text);
   // A reviver makes parsing several times slower, so it is used only where it is needed.
-  if (!hasLargeNumber(value, 0) && !longTime.test(text)) {
+  if (!hasLargeNumber(value, 0) && !(text.includes('.') && longTime.test(text))) {
     return value;
   }
   return json.parse(text, (key, part, { source }) => {
@@ -49,8 +49,14 @@ function hasLargeNumber(value: unknown, depth: number): boolean {
     throw new SyntaxError(`nested more than ${maxNestingDepth} deep`);
   }
   let found = false;
-  for (const part of Array.isArray(value) ? value : Object.values(value)) {
-    found = hasLargeNumber(part, depth + 1) || found;
+  if (Array.isArray(value)) {
+    for (const part of value) {
+      found = hasLargeNumber(part, depth + 1) || found;
+    }
+    return found;
+  }
+  for (const name in value) {
+    found = hasLargeNumber((value as Record<string, unknown>)[name], depth + 1) || found;
   }
   return found;
 }

@@ -22,9 +22,3 @@ export function createRaftModel({ scope, bug }: RaftParameters, memory?: unknown
   const planted = bug === null ? step : present(plantedBug, bug).plant(step);
   return raftModel(scope, { step: planted, recover }, memory as ComponentMemory | undefined);
 }
-
-/**
- * Each search thread imports `createRaftModel` from this URL to build its own copy of the model.
- * See `ModelSource` in model/parallel/messages.ts.
- */
-export const raftModule = import.meta.url;

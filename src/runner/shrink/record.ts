@@ -1,6 +1,7 @@
 // An ordinary run draws its episodes and operations from its seed, so none can be removed without
 // changing the rest. These tasks repeat a run, and return a spec that lists them.
 
+import { ownModule } from '../../base/real/own-module.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';
@@ -31,7 +32,7 @@ export interface Recording {
 
 /** Resolves to null if the run's episodes do not repeat its history. */
 export function recordIn(pool: SimulationPool, run: FailedRun): Promise<Recording | null> {
-  return pool.run(new URL(import.meta.url), run, { timeLimitMs: maxLoadMs(run.options) });
+  return pool.run(ownModule('./record.ts', import.meta.url), run, { timeLimitMs: maxLoadMs(run.options) });
 }
 
 /** The task of `recordIn`. `options` has the episodes. */

@@ -6,6 +6,7 @@
 // (*recovery*). A short timeout can cause a failure, so the search later *confirms* its result by a
 // trial with the full timeouts.
 
+import { ownModule } from '../../base/real/own-module.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import type { AnalyzedRun } from '../../controller/recurrence.ts';
 import { convergenceTimeoutMsOf } from '../../controller/settle/timeouts.ts';
@@ -56,7 +57,7 @@ const shortTimeoutMs = 5000;
 
 /** Executes `runTrial` in a process of the pool. */
 export function runTrialIn(pool: SimulationPool, task: TrialTask): Promise<Trial> {
-  return pool.run(new URL(import.meta.url), task, { timeLimitMs: maxLoadMs(task.options) });
+  return pool.run(ownModule('./trial.ts', import.meta.url), task, { timeLimitMs: maxLoadMs(task.options) });
 }
 
 /** Executes one run and reports whether it reproduced the failure. */

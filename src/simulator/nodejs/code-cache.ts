@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { lstatSync, mkdirSync, readFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { codeCacheFolder } from '../../base/real/code-cache-folder.ts';
 import { replaceFile } from '../../base/real/folder-files.ts';
 
 /**
@@ -31,23 +31,4 @@ export function cachedCode(key: unknown, compile: () => string, isFresh = (_cach
     // again next time.
   }
   return code;
-}
-
-/**
- * Returns the cache directory, or null if it is unusable. The cached files are executed, so the
- * directory must not be writable by other users.
- */
-export function codeCacheFolder(): string | null {
-  const user = process.getuid?.();
-  if (user === undefined) {
-    return null;
-  }
-  const folder = join(tmpdir(), `raft-chaos-translations-${user}`);
-  try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const stats = lstatSync(folder);
-    return stats.isDirectory() && stats.uid === user && (stats.mode & 0o077) === 0 ? folder : null;
-  } catch {
-    return null;
-  }
 }

@@ -66,7 +66,7 @@ let version: string | null = null;
  */
 function transpilerVersion(): string {
   const { version: jitiVersion } = createRequire(import.meta.url)('jiti/package.json') as { readonly version: string };
-  version ??= `${jitiVersion} ${readFileSync(import.meta.filename, 'utf8')}`;
+  version ??= `${jitiVersion} ${readFileSync(new URL(import.meta.url), 'utf8')}`;
   return version;
 }
 

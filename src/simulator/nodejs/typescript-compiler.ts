@@ -173,7 +173,9 @@ let version: readonly string[] | undefined;
 /** The texts whose change makes the cache stale: TypeScript's manifest, and our own code. */
 function compilerVersion(): readonly string[] {
   const manifest = createRequire(import.meta.url).resolve('typescript/package.json');
-  const ownFiles = [import.meta.filename, import.meta.filename.replace(/typescript-compiler(?=\.\w+$)/, 'tsconfig')];
+  const ownFiles = [import.meta.url, import.meta.url.replace(/typescript-compiler(?=\.\w+$)/, 'tsconfig')].map(
+    (url) => new URL(url),
+  );
   version ??= [manifest, ...ownFiles].map((file) => readFileSync(file, 'utf8'));
   return version;
 }

@@ -13,10 +13,10 @@ import {
 import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { codeCacheFolder } from '../../../src/base/real/code-cache-folder.ts';
 import { dumpMigrated } from '../../../src/simulator/databases/postgres/migration-command.ts';
 import { readMigrations } from '../../../src/simulator/databases/postgres/migration-folder.ts';
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
-import { codeCacheFolder } from '../../../src/simulator/nodejs/code-cache.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
 import type { PrepareRequest } from '../../../src/system/definition.ts';
 import { skippedPreparations } from '../../../src/system/dependencies.ts';
