@@ -2,28 +2,19 @@
 // not say which services clients use, so much of this is a guess. Comments in the generated file
 // ask the user to review it.
 
-import { basename, resolve } from 'node:path';
-import { parse } from 'yaml';
 import { UsageError } from '../base/errors.ts';
-import { type Fields, isRecord, isTexts } from '../base/value-checks.ts';
 import type { SystemKind } from '../system/kind.ts';
-
-/** The standard Compose file names, in docker-compose's lookup order. */
-export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'] as const;
+import type { ComposeConfig, ServiceConfig } from './compose-config.ts';
 
 /**
- * Generates the source of a system definition from a Compose file, with one node per service
+ * Generates the source of a system definition from a Compose project, with one node per service
  * replica. The definition includes the project name, the client port and the HTTP health check. It
  * also marks the services that clients do not talk to, such as a database, as dependencies.
- * Services with a profile and one-shot services are skipped.
+ * One-shot services are skipped. `path` is the project's main file.
  */
-export function generateSystemSource(
-  path: string,
-  source: string,
-  environment: NodeJS.ProcessEnv,
-  kind: SystemKind,
-): string {
-  const { name, services } = parseCompose(path, source, environment);
+export function generateSystemSource(path: string, config: ComposeConfig, kind: SystemKind): string {
+  const { name } = config;
+  const services = longRunningServices(path, config);
   const frontends = guessFrontends(services);
   const dependencies = services.filter((service) => !frontends.includes(service));
   const port = frontends.find((service) => service.port !== null)?.port ?? null;
@@ -35,7 +26,7 @@ export function generateSystemSource(
   const readyField = health === null ? '' : `  ready: { node: (node) => node.get(${quote(health)}) },\n`;
   return `import { defineSystem } from 'raft-chaos';
 
-/** The services of ${basename(path)}. Start them first: docker-compose up -d */
+/** The services of ${path}. Start them first: docker compose up -d */
 export default defineSystem({
   name: ${quote(systemName)},
   kind: ${quote(kind)},
@@ -112,46 +103,23 @@ interface ComposeService {
   readonly healthPath: string | null;
 }
 
-function parseCompose(path: string, source: string, environment: NodeJS.ProcessEnv) {
-  const invalid = (problem: string): UsageError =>
-    new UsageError('bad-compose-file', `${path}: ${problem}`, {
-      remedy: 'Validate it with `docker-compose config`. No files were written.',
-    });
-  let file: unknown;
-  try {
-    file = parse(source, { merge: true });
-  } catch (error) {
-    throw invalid((error as Error).message);
-  }
-  if (!isRecord(file) || !isRecord(file['services'])) {
-    throw invalid('no services are defined');
-  }
-
-  const services = Object.entries(file['services']).flatMap(([name, service]): [string, Fields][] =>
-    isRecord(service) ? [[name, service]] : [],
-  );
-  const oneShotServices = services.flatMap(([, service]) => awaitedToComplete(service));
-  const running = services.filter(([name, { profiles }]) => !isTexts(profiles) && !oneShotServices.includes(name));
+function longRunningServices(path: string, { services = {} }: ComposeConfig): ComposeService[] {
+  const oneShotServices = Object.values(services).flatMap(awaitedToComplete);
+  const running = Object.entries(services)
+    .filter(([name]) => !oneShotServices.includes(name))
+    .map(([name, service]) => describeService(name, service))
+    .filter(({ nodes }) => nodes.length > 0);
   if (running.length === 0) {
-    throw invalid('no long-running service is defined outside a profile');
+    throw new UsageError('bad-compose-file', `${path}: no long-running service is defined outside a profile`, {
+      remedy: 'Add one, or select a profile with COMPOSE_PROFILES. No files were written.',
+    });
   }
-
-  // Compose names a project after its folder, unless the environment or the file names it.
-  const folder = basename(resolve(path, '..'))
-    .toLowerCase()
-    .replace(/[^a-z\d_-]/g, '');
-  const name = environment['COMPOSE_PROJECT_NAME'] || (typeof file['name'] === 'string' ? file['name'] : folder);
-  return { name, services: running.map(([service, fields]) => parseService(service, fields)) };
+  return running;
 }
 
 /** The services that must have exited before this one starts, such as a migration. */
-function awaitedToComplete({ depends_on: dependsOn }: Fields): string[] {
-  if (!isRecord(dependsOn)) {
-    return [];
-  }
-  return Object.entries(dependsOn)
-    .filter(([, dependency]) => isRecord(dependency) && dependency['condition'] === 'service_completed_successfully')
-    .map(([name]) => name);
+function awaitedToComplete({ depends_on: dependsOn = {} }: ServiceConfig): string[] {
+  return Object.keys(dependsOn).filter((name) => dependsOn[name]?.condition === 'service_completed_successfully');
 }
 
 /** Captures the host of each URL, such as `db` in `postgres://user:secret@db:5432/shop`. */
@@ -170,39 +138,26 @@ function namePattern(names: readonly string[]): RegExp {
   return new RegExp(`(^|/)(${names.join('|')})([:@]|$)`);
 }
 
-function parseService(name: string, fields: Fields): ComposeService {
-  const { image, environment = {}, deploy, scale, depends_on, ports, expose, healthcheck } = fields;
+function describeService(name: string, service: ServiceConfig): ComposeService {
+  const { image = '', environment = {}, depends_on: dependsOn = {}, ports = [], expose = [] } = service;
   const hosts = [...JSON.stringify(environment).matchAll(urlHostPattern)].map(([, host = '']) => host);
-  const count = Number((isRecord(deploy) ? deploy['replicas'] : scale) ?? 1);
-  const declaredDependencies = isRecord(depends_on) ? Object.keys(depends_on) : asArray(depends_on).map(String);
+  const count = service.scale ?? service.deploy?.replicas ?? 1;
 
-  const healthCommand = isRecord(healthcheck) ? JSON.stringify(healthcheck['test'] ?? '') : '';
-  const [healthUrl, healthPort, healthPath = '/'] = localUrlPattern.exec(healthCommand) ?? [];
-  const portCandidates = [...asArray(ports).map(containerPort), healthPort, ...asArray(expose).map(containerPort)];
-  const port = portCandidates.map(Number).find((candidate) => candidate > 0) ?? null;
+  const healthCommand = service.healthcheck?.test?.join(' ') ?? '';
+  const [healthUrl, healthPort = '', healthPath = '/'] = localUrlPattern.exec(healthCommand) ?? [];
+  const otherPorts = [healthPort, ...expose].map((text) => Number.parseInt(text, 10));
+  const port = [...ports.map(({ target }) => target), ...otherPorts].find((candidate) => candidate > 0) ?? null;
 
-  const isDefaultSql = sqlImagePattern.test(String(image)) && !('command' in fields);
+  const isDefaultSql = sqlImagePattern.test(image) && !service.command;
   return {
     name,
-    nodes: count > 1 ? Array.from({ length: count }, (_, index) => `${name}-${index + 1}`) : [name],
-    dependsOn: [...declaredDependencies, ...hosts],
-    isDataStore: dataStorePattern.test(name) || dataStorePattern.test(String(image)),
-    isDurable: isDefaultSql && !JSON.stringify(fields).includes('tmpfs'),
+    nodes: count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}-${index + 1}`),
+    dependsOn: [...Object.keys(dependsOn), ...hosts],
+    isDataStore: dataStorePattern.test(name) || dataStorePattern.test(image),
+    isDurable: isDefaultSql && !JSON.stringify(service).includes('tmpfs'),
     port,
     healthPath: healthUrl === undefined ? null : healthPath,
   };
-}
-
-/**
- * Returns the container port. For example, `8080:80`, `127.0.0.1:8080:80/tcp`, `{ target: 80 }` and
- * `80` all yield 80.
- */
-function containerPort(port: unknown): unknown {
-  return isRecord(port) ? port['target'] : /(\d+)(?:\/\w+)?$/.exec(String(port))?.[1];
-}
-
-function asArray(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : [];
 }
 
 function arrayLiteral(names: readonly string[]): string {

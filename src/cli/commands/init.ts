@@ -5,7 +5,8 @@ import { configFiles } from '../../base/config-files.ts';
 import { UsageError, writeError } from '../../base/errors.ts';
 import { packageFolder } from '../../base/real/package-folder.ts';
 import { type SystemKind, systemKinds } from '../../system/kind.ts';
-import { composeFiles, generateSystemSource } from '../compose-system.ts';
+import { composeFiles, readComposeConfig } from '../compose-config.ts';
+import { generateSystemSource } from '../compose-system.ts';
 import { Terminal } from '../terminal.ts';
 
 const systemFile = 'system.ts';
@@ -46,7 +47,7 @@ export function configure(command: Command): void {
     const system =
       compose === undefined
         ? readTemplate(`${kind}.ts`)
-        : generateSystemSource(compose, readFileSync(compose, 'utf8'), process.env, kind);
+        : generateSystemSource(compose, readComposeConfig(compose), kind);
     const copies = [configFile, ...examples].map((name) => [name, readTemplate(name)] as const);
     const files = { ...Object.fromEntries(copies), [systemFile]: system };
 

@@ -1,9 +1,9 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { generateSystemSource } from '../../../src/cli/compose-system.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
-import { run, withDirectory } from '../command-line.ts';
+import { needsProgram } from '../../support/needs.ts';
+import { run, withDirectory, writeFiles } from '../command-line.ts';
 
 const packageDirectory = join(import.meta.dirname, '../../..');
 
@@ -32,6 +32,17 @@ it('writes a service that passes its checks', { tags: 'integration' }, async () 
   });
 });
 
+const withCompose = it.runIf(needsProgram('docker', 'compose', 'version'));
+
+/** What `init` writes as system.ts in a folder with these files. */
+function systemFor(files: Record<string, string>): Promise<string> {
+  return withDirectory(async (directory) => {
+    writeFiles(directory, files);
+    expect(await run(['init'], {}, directory)).toMatchObject({ status: 0 });
+    return readFileSync(join(directory, 'system.ts'), 'utf8');
+  });
+}
+
 const shop = `
 services:
   orders: &service
@@ -46,7 +57,7 @@ services:
 networks: { frontend: {}, backend: {} }
 `;
 
-it('generates a system definition from a Compose file', async () => {
+withCompose('generates a system definition from a Compose file', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'docker-compose.yml'), `name: shop${shop}`);
     expect(await run(['init'], {}, directory)).toMatchObject({ status: 0, stderr: '' });
@@ -56,7 +67,7 @@ it('generates a system definition from a Compose file', async () => {
     expect(system).toMatchObject({
       name: 'shop',
       kind: 'service',
-      image: { compose: 'shop', services: ['orders-1', 'orders-2', 'orders-3', 'db'], disposable: false },
+      image: { compose: 'shop', services: ['db', 'orders-1', 'orders-2', 'orders-3'], disposable: false },
       dependencies: { db: { survives: ['kill'] } },
       port: 3000,
     });
@@ -64,7 +75,7 @@ it('generates a system definition from a Compose file', async () => {
   });
 });
 
-it.each([
+withCompose.each([
   ['its name', 'api: { build: . }, db: { build: ./db }', "dependencies: {\n    'db': {},\n  }"],
   [
     'its image',
@@ -73,7 +84,7 @@ it.each([
   ],
   [
     'a URL',
-    'api: { environment: ["MAIL=smtp://me:pw@mail:25"] }, mail: { build: . }',
+    'api: { build: ., environment: ["MAIL=smtp://me:pw@mail:25"] }, mail: { build: . }',
     "dependencies: {\n    'mail': {},\n  }",
   ],
   [
@@ -81,21 +92,45 @@ it.each([
     'a: { image: redis }, b: { image: redis }',
     "['a', 'b'], disposable: false },\n\n  // The port",
   ],
-])('without depends_on, detects a dependency by %s', (_by, services, written) => {
-  expect(generateSystemSource('compose.yaml', `services: { ${services} }`, {}, 'service')).toContain(written);
+])('without depends_on, detects a dependency by %s', async (_by, services, written) => {
+  expect(await systemFor({ 'compose.yaml': `services: { ${services} }` })).toContain(written);
 });
 
-it.each([
+withCompose.each([
   ['keeps its data in memory', 'image: postgres, tmpfs: /var/lib/postgresql/data'],
   ['has custom settings', 'image: postgres, command: -c fsync=off'],
   ['is not durable by default', 'image: redis'],
-])('does not let faults kill a database that %s', (_why, fields) => {
-  expect(
-    generateSystemSource('compose.yaml', `services: { api: { build: . }, db: { ${fields} } }`, {}, 'service'),
-  ).toContain("'db': {},");
+])('does not let faults kill a database that %s', async (_why, fields) => {
+  const source = await systemFor({ 'compose.yaml': `services: { api: { build: . }, db: { ${fields} } }` });
+  expect(source).toContain("'db': {},");
 });
 
-it('reports an invalid Compose file, and writes nothing', async () => {
+const variable = (name: string, fallback: string) => `"\${${name}:-${fallback}}"`;
+const api = (fields = '') => `services:\n  api: { image: api, ${fields} }\n`;
+const database = 'services: { db: { image: postgres } }';
+
+withCompose.each([
+  ['a name in .env', { 'compose.yaml': api(), '.env': 'COMPOSE_PROJECT_NAME=mall' }, "compose: 'mall'"],
+  ['a variable as the name', { 'compose.yaml': `name: ${variable('MALL', 'mall')}\n${api()}` }, "compose: 'mall'"],
+  ['a variable as the port', { 'compose.yaml': api(`ports: [${variable('MALL_PORT', '81')}]`) }, 'port: 81,'],
+  ['a variable as the count', { 'compose.yaml': api(`scale: ${variable('MALLS', '2')}`) }, "['api-1', 'api-2']"],
+  ['a service without replicas', { 'compose.yaml': `${api()}  job: { image: job, scale: 0 }` }, "services: ['api']"],
+  ['an include', { 'compose.yaml': `include: [db.yaml]\n${api()}`, 'db.yaml': database }, "['api', 'db']"],
+  ['an override', { 'compose.yaml': api(), 'compose.override.yaml': database }, "['api', 'db']"],
+])('reads %s as Compose does', async (_, files, written) => {
+  expect(await systemFor(files)).toContain(written);
+});
+
+it('says that it needs Compose, and writes nothing', async () => {
+  await withDirectory(async (directory) => {
+    writeFileSync(join(directory, 'compose.yaml'), api());
+    const { status, stderr } = await run(['init'], { PATH: directory }, directory);
+    expect([status, stderr]).toEqual([254, expect.stringContaining('needs Docker Compose 2')]);
+    expect(readdirSync(directory)).toEqual(['compose.yaml']);
+  });
+});
+
+withCompose('reports an invalid Compose file, and writes nothing', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'compose.yaml'), 'services: [');
     const { status, stderr } = await run(['init'], {}, directory);

@@ -177,7 +177,7 @@ function composeProject({ labels }: ServiceContainer): { readonly directory: str
   const directoryAsTyped = dirname(files[0]!);
   const paths = files.map((file) => (isAbsolute(file) ? file : resolve(directory, relative(directoryAsTyped, file))));
   const userFiles = paths.filter((path) => path !== join(directory, overrideName));
-  const isPlugin = Number.parseInt(labels['com.docker.compose.version'] ?? '1', 10) > 1;
+  const isPlugin = !(labels['com.docker.compose.version'] ?? '1.').startsWith('1.');
   const program = isPlugin ? ['docker', 'compose'] : ['docker-compose'];
   const args = [...program, '-p', labels[projectLabel] ?? '', ...userFiles.flatMap((path) => ['-f', path])];
   return { directory, command: args.map(shellQuote).join(' ') };

@@ -208,7 +208,7 @@ function missingServiceError(
       ? `the project ${project} has no running containers; available projects: ${names(allContainers, projectLabel)}`
       : `the project ${project} has no running service ${service}; running services: ${names(running, serviceLabel)}`;
   return new ChaosError('no-service', message, {
-    remedy: 'Start the project first (`docker-compose up -d`), and use its docker-compose project and service names.',
+    remedy: 'Start the project first (`docker compose up -d`), and use its Compose project and service names.',
   });
 }
 
