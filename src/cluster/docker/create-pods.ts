@@ -27,7 +27,15 @@ import { type PlannedContainer, plannedContainer } from '../containers/planned-c
 import type { Pod } from '../containers/pod.ts';
 import { attachAgent } from './attach-agent.ts';
 import { getDataArchive, hasDataDirectory } from './collect.ts';
-import { connectTestcontainers, type Engine, engineMessage, engineStatus, type Labels, labelNames } from './engine.ts';
+import {
+  connectTestcontainers,
+  type Engine,
+  engineMessage,
+  engineStatus,
+  inspectImage,
+  type Labels,
+  labelNames,
+} from './engine.ts';
 import type { BaseImage } from './images/base-image.ts';
 import type { PodImages } from './images/images.ts';
 import { type InterceptedSyscalls, needsLauncher, withLauncher, withSchedule } from './launcher.ts';
@@ -139,6 +147,9 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   let mounts: readonly string[] = [];
   const addContainer = async (suffix: string, options: Pick<NodeOptions, 'until' | 'dataFrom'> = {}) => {
     const container = await podContainer(engine.docker, definitionOf(plan, descriptor, image.source, image.built));
+    if (image.built?.platform !== undefined) {
+      container.withPlatform(image.built.platform);
+    }
     requireDisposableMounts(node, container, image.source);
     mounts = container.writableMounts;
     // A program on the Raft library gets the probe preloaded through `NODE_OPTIONS`. The image's
@@ -196,7 +207,7 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
 
 /** Returns the variables of the image, followed by those of the container's definition. */
 async function inheritedVariables({ docker }: Engine, { createOptions: create }: PodContainer): Promise<string[]> {
-  const { Config } = await docker.getImage(present(create.Image, 'the settings name an image')).inspect();
+  const { Config } = await inspectImage(docker, present(create.Image, 'the settings name an image'), create.platform);
   return [...(Config.Env ?? []), ...(create.Env ?? [])];
 }
 

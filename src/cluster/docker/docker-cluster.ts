@@ -184,7 +184,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       await requireLauncher(docker, services, images.agent, clusterLabels(this.options.runId, this.plan.id));
     }
     if (this.#upgradesNodes && images.upgrade !== null && (this.disks ?? this.clocks) !== null) {
-      await requireNativeImage(docker, images.upgrade.reference);
+      await requireNativeImage(docker, images.upgrade.reference, images.upgrade.platform);
     }
 
     // The watchdog cleans up if the controller dies. It can start concurrently with the pods,

@@ -163,6 +163,25 @@ export function nullIfNotFound<T>(request: Promise<T>): Promise<T | null> {
   return request.catch((thrown: unknown) => (engineStatus(thrown) === 404 ? null : Promise.reject(thrown)));
 }
 
+/**
+ * Inspects an image. In the containerd store, one name has several platforms, of which the default
+ * is the engine's own. `platform`, such as `linux/amd64`, selects another. Older engines ignore it.
+ */
+export function inspectImage(docker: Docker, reference: string, platform?: string): Promise<Docker.ImageInspectInfo> {
+  const [os, architecture, variant] = platform?.split('/') ?? [];
+  const options = platform === undefined ? {} : { platform: JSON.stringify({ os, architecture, variant }) };
+  // dockerode's own `inspect` sends no query.
+  const request = {
+    path: `/images/${reference}/json?`,
+    method: 'GET',
+    options,
+    statusCodes: { 200: true, 404: 'no such image' },
+  };
+  return new Promise((resolve, reject) =>
+    docker.modem.dial(request, (error, image) => (error ? reject(error) : resolve(image as Docker.ImageInspectInfo))),
+  );
+}
+
 interface ProgressLine {
   readonly stream?: string;
   readonly errorDetail?: { readonly message?: string };

@@ -15,6 +15,7 @@ import {
   processors,
   readSyscallNumbers,
 } from '../agent/system-calls.ts';
+import { inspectImage } from './engine.ts';
 import { nodeImageFolder } from './images/images.ts';
 
 /**
@@ -59,7 +60,7 @@ export async function withLauncher(
   create: Docker.ContainerCreateOptions,
   intercepted: InterceptedSyscalls,
 ): Promise<{ readonly create: Docker.ContainerCreateOptions; readonly files: Readonly<Record<string, Buffer>> }> {
-  const { processor, Config } = await requireNativeImage(docker, create.Image ?? '');
+  const { processor, Config } = await requireNativeImage(docker, create.Image ?? '', create.platform);
   const argv = [...entrypointOf(create, Config), ...toArgv(commandOf(create, Config))];
   if (argv.length === 0) {
     throw new ChaosError('not-started', `${create.Image} has no entrypoint or command`, {
@@ -73,8 +74,11 @@ export async function withLauncher(
 }
 
 /** Inspects an image. Rejects with `cannot-launch` if the launcher cannot run in it. */
-export async function requireNativeImage(docker: Docker, image: string) {
-  const [{ Architecture, Config }, { Arch }] = await Promise.all([docker.getImage(image).inspect(), docker.version()]);
+export async function requireNativeImage(docker: Docker, image: string, platform: string | undefined) {
+  const [{ Architecture, Config }, { Arch }] = await Promise.all([
+    inspectImage(docker, image, platform),
+    docker.version(),
+  ]);
   const processor = processors.find((candidate) => architectureIds[candidate].docker === Architecture);
   // An image for another architecture runs in an emulator, whose system calls are not those of the
   // program.
@@ -103,7 +107,7 @@ export async function withSchedule(
   create: Docker.ContainerCreateOptions,
   intervalMs: number,
 ): Promise<Docker.ContainerCreateOptions> {
-  const { Config } = await docker.getImage(create.Image ?? '').inspect();
+  const { Config } = await inspectImage(docker, create.Image ?? '', create.platform);
   return {
     ...create,
     Entrypoint: ['/bin/sh', '-c', scheduleScript, String(intervalMs / 1000), ...entrypointOf(create, Config)],

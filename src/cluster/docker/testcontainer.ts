@@ -51,12 +51,12 @@ export class PodContainer extends GenericContainer {
       }
     });
 
-    const { Image = '', Cmd, Entrypoint, Env = [], User, WorkingDir } = definition['createOpts'];
+    const { Image = '', Cmd, Entrypoint, Env = [], User, WorkingDir, platform } = definition['createOpts'];
     const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...hostConfig } = definition['hostConfig'];
     // Register any secrets in these settings, so that they are redacted from all output.
     noteContainer({ Env, Cmd });
     return new PodContainer(Image)
-      .withCreateOptions({ Cmd, Entrypoint, User, WorkingDir })
+      .withCreateOptions({ Cmd, Entrypoint, User, WorkingDir, ...(platform && { platform }) })
       .withEnvironment(Object.fromEntries(Env.map(parseVariable)))
       .withHostConfig(hostConfig)
       .withCopyFilesToContainer(definition['filesToCopy'])

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve as resolvePath } from 'node:path';
 import type Docker from 'dockerode';
 import { asChaosError, ChaosError } from '../../../base/errors.ts';
-import { engineMessage, followProgress, nullIfNotFound } from '../engine.ts';
+import { engineMessage, followProgress, inspectImage, nullIfNotFound } from '../engine.ts';
 import { pullImage } from './pull.ts';
 
 /**
@@ -18,6 +18,8 @@ export interface BaseImage {
   readonly id: string;
   /** Such as `amd64` or `arm64`. */
   readonly architecture: string;
+  /** The platform that the user chose, if any. Its containers must name it too. */
+  readonly platform?: string | undefined;
 }
 
 /**
@@ -77,7 +79,7 @@ export async function ensureImage(
   log: (line: string) => void,
   platform?: string,
 ): Promise<BaseImage> {
-  const cached = await findImage(docker, reference);
+  const cached = await findImage(docker, reference, platform);
   const architecture = platform?.split('/')[1];
   if (cached !== null && (architecture === undefined || architecture === cached.architecture)) {
     return cached;
@@ -86,7 +88,7 @@ export async function ensureImage(
   log(`pulling the image ${reference}`);
   const pullFailure = await pull(docker, reference, platform);
   if (pullFailure === null) {
-    return requireImage(docker, reference);
+    return requireImage(docker, reference, platform);
   }
   const wanted = platform === undefined ? reference : `${reference} for ${platform}`;
   throw new ChaosError('no-image', `image ${wanted} not found locally, and pull failed: ${pullFailure}`, {
@@ -97,9 +99,9 @@ export async function ensureImage(
 }
 
 /** Looks up an image in the engine by name. Resolves to null if it is not there. */
-export async function findImage(docker: Docker, reference: string): Promise<BaseImage | null> {
-  const image = await nullIfNotFound(docker.getImage(reference).inspect());
-  return image && { reference, id: image.Id, architecture: image.Architecture };
+export async function findImage(docker: Docker, reference: string, platform?: string): Promise<BaseImage | null> {
+  const image = await nullIfNotFound(inspectImage(docker, reference, platform));
+  return image && { reference, id: image.Id, architecture: image.Architecture, platform };
 }
 
 const suite = 'bookworm';
@@ -119,8 +121,8 @@ function localBaseReference(): string {
   return `raft-chaos-base:${createHash('sha256').update(recipe).digest('hex').slice(0, 16)}`;
 }
 
-async function requireImage(docker: Docker, reference: string): Promise<BaseImage> {
-  const image = await findImage(docker, reference);
+async function requireImage(docker: Docker, reference: string, platform?: string): Promise<BaseImage> {
+  const image = await findImage(docker, reference, platform);
   if (image === null) {
     throw new ChaosError('no-base-image', `the image ${reference} has disappeared from the Docker engine`);
   }

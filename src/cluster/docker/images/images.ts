@@ -229,7 +229,10 @@ class ImageBuilder {
   async #build(reference: string, context: Build['context'], settings: BuildSettings): Promise<BaseImage> {
     const buildArgs = { BASE_IMAGE: this.#base.reference, ...settings.buildArgs };
     await buildImage(this.#docker, { ...settings, reference, context, buildArgs });
-    return present(await findImage(this.#docker, reference), `the engine must have ${reference} after its build`);
+    return present(
+      await findImage(this.#docker, reference, settings.platform),
+      `the engine must have ${reference} after its build`,
+    );
   }
 }
 

@@ -5,7 +5,7 @@
 import type Docker from 'dockerode';
 import type { ImageName } from 'testcontainers';
 import { loadTestcontainers } from '../../../base/real/testcontainers.ts';
-import { connectTestcontainers, engineMessage, followProgress, nullIfNotFound } from '../engine.ts';
+import { connectTestcontainers, engineMessage, followProgress, inspectImage, nullIfNotFound } from '../engine.ts';
 
 /**
  * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a
@@ -56,7 +56,7 @@ async function pullWithLogin(docker: Docker, name: ImageName, platform?: string)
   await client.image.pull(name, { force: true, platform });
 
   // That also resolves if the download has failed.
-  const image = await nullIfNotFound(docker.getImage(name.string).inspect());
+  const image = await nullIfNotFound(inspectImage(docker, name.string, platform));
   const architecture = platform?.split('/')[1];
   if (image === null || (architecture !== undefined && architecture !== image.Architecture)) {
     throw new Error(`the image did not arrive (\`docker pull ${name.string}\` shows why)`);
