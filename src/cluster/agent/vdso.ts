@@ -15,12 +15,15 @@ import { listOrEmpty, readOrEmpty } from './processes.ts';
 import type { ClockShifts } from './protocol.ts';
 import type { Processor } from './system-calls.ts';
 
+/** Instructions of arm64: HINT with any number, and the one that is called `bti c`. */
+const [hint, hintMask, btiC] = [0xd503201f, 0xfffff01f, 0xd503245f];
+
 /**
  * How to patch the vDSO on each CPU architecture. `functions` names the clock functions, in the
  * order in which the machine code lists their replacements. `jump` encodes the instruction that
  * redirects a function to its replacement.
  */
-const architectures: Readonly<Partial<Record<string, Architecture>>> = {
+export const architectures: Readonly<Partial<Record<string, Architecture>>> = {
   x64: {
     processor: 'x86-64',
     functions: ['__vdso_clock_gettime', '__vdso_gettimeofday', '__vdso_time'],
@@ -34,11 +37,14 @@ const architectures: Readonly<Partial<Record<string, Architecture>>> = {
   arm64: {
     processor: 'arm64',
     functions: ['__kernel_clock_gettime', '__kernel_gettimeofday'],
-    jump: (distance) => {
+    jump: (distance, original) => {
+      // With branch protection, a function begins with a hint on which calls must land. It may
+      // also sign the return address, so it is replaced by one that does not.
+      const isProtected = (original.readUInt32LE() & hintMask) >>> 0 === hint;
+      const landingPad = isProtected ? [btiC] : [];
       // B: an opcode in the upper 6 bits, and the distance in 4-byte words in the lower 26.
-      const bytes = Buffer.alloc(4);
-      bytes.writeUInt32LE(0x14000000 + ((distance >> 2) & 0x3ffffff));
-      return bytes;
+      const branch = 0x14000000 + (((distance >> 2) - landingPad.length) & 0x3ffffff);
+      return Buffer.from(Uint32Array.of(...landingPad, branch).buffer);
     },
   },
 };
@@ -46,8 +52,8 @@ const architectures: Readonly<Partial<Record<string, Architecture>>> = {
 interface Architecture {
   readonly processor: Processor;
   readonly functions: readonly string[];
-  /** Encodes a relative jump of `distance` bytes, measured from the start of the instruction. */
-  readonly jump: (distance: number) => Buffer;
+  /** Encodes the new start of a function whose code is `original`: a jump of `distance` bytes. */
+  readonly jump: (distance: number, original: Buffer) => Buffer;
 }
 
 /** The patch for the vDSO clock functions, which are at the same offsets in every process. */
@@ -101,7 +107,7 @@ export function readVdso(): Vdso {
       return [];
     }
     const replacementOffset = freeOffset + code.readUInt32LE(shiftsLength + 4 * index);
-    return [{ offset, bytes: architecture.jump(replacementOffset - offset) }];
+    return [{ offset, bytes: architecture.jump(replacementOffset - offset, image.subarray(offset)) }];
   });
   if (jumps.length === 0) {
     throw new ChaosError('no-clock-faults', 'the vDSO of this kernel has no known clock function');

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { processors, readSyscallNumbers } from '../../../src/cluster/agent/system-calls.ts';
+import { architectures } from '../../../src/cluster/agent/vdso.ts';
 import { launcherFile } from '../../../src/cluster/docker/launcher.ts';
 import { needsLinux, needsProgram } from '../../support/needs.ts';
 
@@ -92,6 +93,23 @@ describe.skipIf(!needsProgram('qemu-aarch64', '--version'))('the launcher for ar
     expect(launch(bytes, 'sh', '-c', 'echo $WORD $0', 'too')).toEqual([0, 'kept too\n']);
     expect(launch(bytes, '/bin/sh', '-c', 'exit 3')).toEqual([3, '']);
     expect(launch(bytes, 'no-such-program')).toEqual([127, '']);
+  });
+});
+
+describe.skipIf(!canAssemble)('the jump into the clock code of arm64', () => {
+  const assemble = (source: string) => {
+    const [object, binary] = [join(made, 'jump.o'), join(made, 'jump.bin')];
+    execFileSync('aarch64-linux-gnu-as', ['-march=armv8.5-a', '-o', object], { input: `${source}\n` });
+    execFileSync('aarch64-linux-gnu-objcopy', ['-O', 'binary', object, binary]);
+    return readFileSync(binary);
+  };
+
+  it.each([
+    ['bti c', 'start: bti c; b start + 512'],
+    ['paciasp', 'start: bti c; b start + 512'],
+    ['mov x8, 113', 'start: b start + 512'],
+  ])('replaces %s with %s', (original, replacement) => {
+    expect(architectures['arm64']?.jump(512, assemble(original))).toEqual(assemble(replacement));
   });
 });
 
