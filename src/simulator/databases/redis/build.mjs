@@ -37,6 +37,10 @@ const sourcePatches = [
 
 const flags = [
   ...['--target=wasm32-wasi', '-O2', '-std=gnu11', '-w', '-mmutable-globals', '-I.', '-include', 'posix.h'],
+  // Since clang 16, these are errors that `-w` does not silence.
+  ...['implicit-function-declaration', 'int-conversion', 'incompatible-function-pointer-types'].map(
+    (name) => `-Wno-${name}`,
+  ),
   ...['-Isrc', '-Ideps/lua/src', '-Ideps/hdr_histogram', '-Ideps/hiredis', '-Ideps/linenoise'],
   ...[
     'NDEBUG',
