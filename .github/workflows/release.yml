@@ -61,13 +61,13 @@ jobs:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: packages, path: packages }
       # Only the first release needs the token. After it, npm trusts this workflow.
-      - name: Publish a package
+      - name: Stage a package, for a maintainer to approve
         env:
           PACKAGE: ${{ matrix.package }}
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
           # npm refuses provenance from a private repository.
           NPM_CONFIG_PROVENANCE: ${{ !github.event.repository.private }}
-        run: npm publish "./packages/$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --access public
+        run: npm stage publish "./packages/$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --access public
 
   image:
     needs: slow-tests
