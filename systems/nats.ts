@@ -119,8 +119,12 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
           const { state } = await request('$JS.API.STREAM.INFO.chaos', { subjects_filter: `sets.${set}.*` });
           return Object.keys(state?.subjects ?? {}).map((subject) => Number(subject.split('.').at(-1)));
         } catch (error) {
-          // Only the cluster's leader returns this error, so whatever was in the stream is gone.
-          if ((error as Error).message === 'stream not found') {
+          // A server without a leader says this too, if it lacks the stream. But only the leader
+          // of `meta` lists the streams, so one that it leaves out is gone.
+          if (
+            (error as Error).message === 'stream not found' &&
+            !(await request('$JS.API.STREAM.NAMES', {})).streams?.includes('chaos')
+          ) {
             return null;
           }
           throw error;

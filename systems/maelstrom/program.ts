@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type ImageSource, UsageError } from 'raft-chaos';
+import { debianJava, javaReleaseOf } from './java.ts';
 
 type Options = Readonly<Record<string, string>>;
 
@@ -41,14 +42,33 @@ export function imageOf(options: Options): ImageSource {
   const siblings = folder === undefined ? [] : readdirSync(folder).filter(isNeeded);
   const root = folder ?? dirname(file);
   const copied = [file, ...siblings.map((name) => join(root, name))].filter(existsSync);
+  const context = {
+    bridge: fileURLToPath(new URL('bridge', import.meta.url)),
+    ...Object.fromEntries(copied.map((path) => [posix.join('app', ...relative(root, path).split(sep)), path])),
+  };
+  const { packages = '' } = options;
+  const java = file.endsWith('.jar') ? requiredJava(file) : 0;
+  if (java > debianJava) {
+    const files = Object.fromEntries(Object.entries(context).map(([path, source]) => [`/${path}`, source]));
+    const install = `apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ${packages}`;
+    return { conda: [`openjdk>=${java}`], files, run: packages === '' ? [] : [install] };
+  }
   return {
     dockerfile: fileURLToPath(new URL('Dockerfile', import.meta.url)),
-    context: {
-      bridge: fileURLToPath(new URL('bridge', import.meta.url)),
-      ...Object.fromEntries(copied.map((path) => [posix.join('app', ...relative(root, path).split(sep)), path])),
-    },
-    buildArgs: { PACKAGES: [...(interpreters[interpreter] ?? []), options['packages']].join(' ').trim() },
+    context,
+    buildArgs: { PACKAGES: [...(interpreters[interpreter] ?? []), packages].join(' ').trim() },
   };
+}
+
+function requiredJava(jar: string): number {
+  try {
+    return javaReleaseOf(jar);
+  } catch (cause) {
+    throw new UsageError('bad-option', `--option program=${jar}: it cannot be read as a jar`, {
+      remedy: 'Build it again, and try it with `java -jar`.',
+      cause,
+    });
+  }
 }
 
 /**

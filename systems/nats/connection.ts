@@ -9,6 +9,7 @@ import type { TestedNode } from 'raft-chaos';
 interface ApiResponse {
   readonly error?: { readonly description: string };
   readonly seq?: number;
+  readonly streams?: readonly string[] | null;
   readonly state?: { readonly subjects?: Readonly<Record<string, number>> };
 }
 

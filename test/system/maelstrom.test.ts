@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { zipSync } from 'fflate';
 import {
   type AnomalyFocus,
   type ClusterInfo,
@@ -314,6 +315,20 @@ describe('a program', () => {
     const { context, buildArgs } = imageOf(options) as { context: object; buildArgs: object };
     expect(Object.keys(context).sort()).toEqual(['app/library.py', 'app/main', 'bridge']);
     expect(buildArgs).toEqual({ PACKAGES: 'python3' });
+  });
+
+  it('gets a Java that can load all classes if it is a jar', () => {
+    const imageFor = (releases: Record<string, number>) => {
+      const header = (release: number) => Uint8Array.of(0xca, 0xfe, 0xba, 0xbe, 0, 0, 0, release + 44);
+      const jar = join(temporaryFolder(), 'node.jar');
+      const classes = Object.entries(releases).map(([name, release]) => [`${name}.class`, header(release)]);
+      writeFileSync(jar, zipSync(Object.fromEntries(classes)));
+      return imageOf({ program: jar });
+    };
+    expect(imageFor({ Main: 17, 'META-INF/versions/25/Main': 25 })).toMatchObject({
+      buildArgs: { PACKAGES: 'default-jre-headless' },
+    });
+    expect(imageFor({ Main: 8, 'lib/Codec': 25 })).toMatchObject({ conda: ['openjdk>=25'] });
   });
 
   it('is refused if it cannot run', () => {

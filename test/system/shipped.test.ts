@@ -35,7 +35,9 @@ describe('the table of shipped systems', () => {
 
   it.each(shippedSystems)('has the driver of $name, in the version that is tested', (system) => {
     const { driver } = system;
-    const packages = importsOf(sourceOf(shippedFileOf(system))).filter((name) => !/^(\.|node:|raft-chaos)/.test(name));
+    const packages = importsOf(sourceOf(shippedFileOf(system))).filter(
+      (name) => !/^(\.|node:|raft-chaos)/.test(name) && !(name in manifest.dependencies),
+    );
     expect([...new Set(packages)]).toEqual(driver ? (driver.specifiers ?? [driver.name]) : []);
     if (driver) {
       expect(`${manifest.devDependencies[driver.name]}.`.startsWith(`${driver.version}.`)).toBe(true);
