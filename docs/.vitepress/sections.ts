@@ -28,6 +28,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
   Reference: {
     'reference/command-line.md': 'Command line',
     'reference/configuration.md': 'Configuration and results',
+    'reference/system.md': "A system's fields",
     'reference/faults.md': 'Faults',
     'reference/workloads.md': 'Workloads',
     'reference/history-format.md': 'History format',

@@ -29,10 +29,9 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly name: string;
   /**
-   * The nodes of a `replicated` system keep copies of its data, and may fail or drop requests
-   * without a fault, as in an election. A `service` must respond to every request, and an error
-   * that no fault excuses is an anomaly. Defaults to `replicated` if there is a `status` or
-   * `raftLibrary`, and otherwise to `service`.
+   * The nodes of a `replicated` system may fail requests without a fault, as in an election, but
+   * those of a `service` must not. There, an error that no fault excuses is an anomaly. Defaults to
+   * `replicated` if there is a `status` or `raftLibrary`, and otherwise to `service`.
    */
   readonly kind?: 'replicated' | 'service';
   /**
@@ -135,10 +134,11 @@ export interface SystemDefinition<Options extends string = string> {
 
   /**
    * Native add-ons that the system's programs may load in a simulation, by package name, or by
-   * file name without `.node` if they are in no package. argon2, bcrypt, their `@node-rs` versions
-   * and sharp need no entry. Virtual time stands still during each call, and all nodes share one
-   * instance. So list only add-ons whose results follow from their arguments: the simulator cannot
-   * stop an add-on from using the real disk, network or clock. Docker loads all add-ons.
+   * file name without `.node` if they are in no package. The packages argon2, bcrypt, their
+   * `@node-rs` versions and sharp need no entry. Virtual time stands still during each call, and
+   * all nodes share one instance. So list only add-ons whose results follow from their arguments:
+   * the simulator cannot stop an add-on from using the real disk, network or clock. Docker loads
+   * all add-ons.
    */
   readonly addOns?: readonly string[];
   /**
