@@ -51,6 +51,7 @@ const generated = [
   { words: 'cas 2000 10 --crash 0.02', model: 'cas-register' },
   { words: 'kv 10000 20 --keys 100', model: 'cas-register' },
   { words: 'kv 100000 20 --keys 100', model: 'cas-register' },
+  { words: 'kv 1000000 20 --keys 1000', model: 'cas-register' },
 ];
 
 if (values.child === undefined) {

@@ -33,6 +33,7 @@ const histories = {
   'cas 2000 10 --crash 0.02': '2,000 operations, 2 % with unknown outcome',
   'cas 10000 10': '10,000 operations',
   'kv 100000 20 --keys 100': '100,000 operations, 100 keys, 20 clients',
+  'kv 1000000 20 --keys 1000': '1,000,000 operations, 1,000 keys, 20 clients',
   'cas 1000 30': '1,000 operations, 30 clients',
   'queue 10000 5': '10,000 operations on a queue, 5 clients',
 };
@@ -224,6 +225,18 @@ const millionRuns = {
   },
 };
 
+const commands = {
+  title: 'Commands',
+  script: 'cli/commands.ts',
+  tools: {},
+  measure() {
+    const figures = resultOf(this.script, []).map(({ name, oursMs, baselineMs }) =>
+      cost(name, 'ms', oursMs, baselineMs),
+    );
+    return { peer: 'the baseline', figures };
+  },
+};
+
 const totalOrder = {
   title: 'Total order checker',
   script: 'checker/total-order.mjs',
@@ -290,6 +303,7 @@ export const sections = [
   transactions,
   predicates,
   totalOrder,
+  commands,
   report,
   longRuns,
   eightHours,
