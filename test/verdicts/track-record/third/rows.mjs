@@ -1,6 +1,6 @@
 // The twelve bugs of the third blind test.
 import { blindTest } from '../blind-test.mjs';
-import { findStart, hasDiverged, isInconsistent, panicOf } from '../signatures.mjs';
+import { findStart, hasDiverged, isInconsistent, panicOf, startLine } from '../signatures.mjs';
 
 const versions = [
   { system: 'etcd', version: '3.5.4' },
@@ -18,6 +18,25 @@ const hasOldDatabase = (log) => log.includes('failed to recover v3 backend from 
 const hasOverlap = (log) =>
   /"defragmenting"(?:(?!"finished defragmenting directory").)*?"appl(?:ying|ied) snapshot"/s.test(log) ||
   /"applying snapshot"(?:(?!"applied snapshot").)*?"defragmenting"/s.test(log);
+
+/**
+ * Finds a server that crashed soon after a sync by DIFF, in a run in which another one then
+ * dropped transactions. `isAcknowledged` says whether the leader had ended that sync.
+ */
+function findCrashInDiff(run, isAcknowledged) {
+  const endsInDiff = (log) => {
+    const sync = log.slice(log.lastIndexOf('Getting a '));
+    const isLast = /^Getting a diff.*received NEWLEADER/s.test(sync) && !/LOOKING|Creating new log file/.test(sync);
+    return isLast && sync.includes('received UPTODATE') === isAcknowledged;
+  };
+  const crashed = run.nodes.find((node) => run.logOf(node).split(startLine).slice(0, -1).some(endsInDiff));
+  const truncated = run.nodes.find(
+    (node) => node !== crashed && run.logOf(node).includes('Truncating log to get in sync'),
+  );
+  return (
+    isInconsistent(run) && crashed && truncated && `${crashed} crashed in a sync, and ${truncated} truncated its log`
+  );
+}
 
 const rows = [
   { ticket: '14382', find: outOfReach, miss: 'Out of reach. The module never lists alarms.' },
@@ -70,6 +89,29 @@ const rows = [
   },
   { ticket: '6111', find: outOfReach, miss: "Out of reach. The module's streams never delete a message." },
   { ticket: '6469', find: outOfReach, miss: 'Out of reach. The module reads messages directly, without a consumer.' },
+  { ticket: 'ZOOKEEPER-4785', find: (run) => findCrashInDiff(run, true) },
+  { ticket: 'ZOOKEEPER-4643', find: (run) => findCrashInDiff(run, false) },
+  {
+    ticket: 'ZOOKEEPER-4394',
+    find: (run) =>
+      findStart(
+        run,
+        (log, node) =>
+          /NullPointerException.*\n\tat .*Learner\.syncWithLeader/.test(log) &&
+          `${node} failed its sync with a NullPointerException`,
+      ),
+  },
+  {
+    ticket: 'ZOOKEEPER-4712',
+    find: (run) =>
+      isInconsistent(run) &&
+      findStart(
+        run,
+        (log, node) =>
+          /LOOKING.*\[SyncThread[^\n]*Current zxid \d+ is <= \d+/s.test(log) &&
+          `${node} logged transactions out of order after it lost its leader`,
+      ),
+  },
 ];
 
 export const thirdRecord = blindTest({ title: 'The third blind test', folder: 'third', versions, rows });
