@@ -132,7 +132,8 @@ describe('a run that spins', { tags: 'slow' }, () => {
 
 it('names the built-in node that allocates in an endless loop, and the line', { tags: 'slow' }, () => {
   // The leader then replies to the same request for ever.
-  const mutation = `import { Sequence } from '${new URL('../../dist/raft/protocol/sequence.js', import.meta.url)}';
+  const mutation = `import * as core from '${new URL('../../dist/bundle/for-core-raft-run.js', import.meta.url)}';
+    const Sequence = Object.values(core).find((each) => each?.name === 'Sequence');
     Sequence.prototype.dropBefore = function () { return this; };`;
   const environment = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(mutation)}` };
   return withDirectory(async (directory) => {
@@ -140,7 +141,7 @@ it('names the built-in node that allocates in an endless loop, and the line', { 
       ['run', '--backend', 'sim', '--seeds', '2', '--seed', '1', '--runs-dir', directory],
       environment,
     );
-    expect(stdout).toMatch(/UNKNOWN +seed \d: n\d .*commitment\.js:\d+/s);
+    expect(stdout).toMatch(/UNKNOWN +seed \d: n\d .*commitment\.ts:\d+/s);
     expect(status).toBe(2);
   });
 });

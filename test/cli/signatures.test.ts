@@ -16,7 +16,7 @@ createServer((request, response) => {
   if (++count === 15) setTimeout(flush, 5);
   response.end(String(count % 10));
 }).listen(process.env.PORT);`,
-  'system.js': `import { defineSystem } from '${new URL('../../dist/index.js', import.meta.url)}';
+  'system.js': `import { defineSystem } from '${new URL('../../dist/bundle/index.js', import.meta.url)}';
 export default defineSystem({
   name: 'ids', program: './server.js', port: 3000, nodes: 1,
   clients: { 'unique-ids': (node) => ({ generate: () => node.post('/', {}) }) },

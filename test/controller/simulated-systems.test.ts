@@ -212,7 +212,7 @@ it('reports the findings of a system observer', async () => {
 const lastWriterWins = join(root, 'test/support/last-writer-wins.ts');
 
 it.runIf(needsPostgres())('simulates a module that imports the harness by its path', async () => {
-  const module = `import { defineSystem, postgres } from ${JSON.stringify(join(root, 'dist/index.js'))};
+  const module = `import { defineSystem, postgres } from ${JSON.stringify(join(root, 'dist/bundle/index.js'))};
     export default defineSystem({
       name: 'ids', program: './server.cjs', port: 80, nodes: 1, dependencies: { db: postgres() },
       clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
