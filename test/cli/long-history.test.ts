@@ -45,3 +45,11 @@ it('a small compressed file that does not fit into the heap is unknown too', () 
     expect(status).toBe(2);
     expect(stdout).toMatch(/UNKNOWN.*--max-old-space-size/);
   }));
+
+it('a file that is small only beside the young generation still gets a verdict', () =>
+  withDirectory(async (directory) => {
+    const rows = Array.from({ length: 24_000 }, (_, i) => `0,write,${i},1,${2 * i},${2 * i + 1}\n`);
+    writeFiles(directory, { 'history.csv': `process,f,key,value,start,end\n${rows.join('')}` });
+    const { status } = await run(['check', 'history.csv'], { NODE_OPTIONS: heapOf(32) }, directory);
+    expect(status).toBeOneOf([0, 2]);
+  }));

@@ -1,9 +1,9 @@
 import { existsSync, statSync } from 'node:fs';
-import { getHeapStatistics } from 'node:v8';
 import type { Command } from 'commander';
 import type { CheckResult } from '../../api/check/check.ts';
 import { type CheckOptions, checkOptions } from '../../api/check/options.ts';
 import { Interrupt } from '../../base/interrupt.ts';
+import { heapLimitBytes } from '../../base/real/heap-limit.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
 import { FileSource } from '../../history/source.ts';
 import type { ProgressEvent } from '../../runner/progress.ts';
@@ -57,7 +57,7 @@ const smallFileShare = 1 / 200;
 /** A compressed file is never small, because its size says little about that of its history. */
 function isSmallFile(path: string): boolean {
   const input = statSync(path);
-  if (!input.isFile() || input.size > smallFileShare * getHeapStatistics().heap_size_limit) {
+  if (!input.isFile() || input.size > smallFileShare * heapLimitBytes()) {
     return false;
   }
   using source = new FileSource(path);

@@ -1,5 +1,5 @@
 import { freemem } from 'node:os';
-import { getHeapStatistics } from 'node:v8';
+import { heapLimitBytes } from '../../base/real/heap-limit.ts';
 import type { Budget } from '../../checker/budget.ts';
 
 /**
@@ -24,7 +24,7 @@ export function createBudget({ memoryBytes, timeMs }: ResourceLimits): Budget {
       return performance.now() > deadlineMs;
     },
     memoryBytes: memoryBytes ?? 0.75 * freeMemoryBytes(),
-    heapBytes: 0.5 * getHeapStatistics().heap_size_limit,
+    heapBytes: 0.5 * heapLimitBytes(),
   };
 }
 

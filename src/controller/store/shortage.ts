@@ -4,8 +4,9 @@
 import { statfsSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { heapLimitBytes } from '../../base/real/heap-limit.ts';
 import { freeMemoryBytes } from '../check/search-limits.ts';
 import { runFiles } from './run-folder.ts';
 
@@ -90,13 +91,6 @@ function describeDisk(freeBytes: number, setting: string): string {
 function usedHeapBytes(): number {
   const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'));
   return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
-}
-
-/** V8 tells only the sum of both generations' limits, which is far off if the old one is small. */
-function heapLimitBytes(): number {
-  const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ');
-  const limitMiB = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1];
-  return Number(limitMiB) * 2 ** 20 || getHeapStatistics().heap_size_limit;
 }
 
 function collectGarbage(): void {
