@@ -10,6 +10,7 @@ export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml'
 /** The fields that we read of a service, in the one form to which Compose brings them. */
 export interface ServiceConfig {
   readonly image?: string;
+  readonly build?: unknown;
   readonly command?: readonly string[] | null;
   readonly environment?: Readonly<Record<string, string | null>>;
   readonly deploy?: { readonly replicas?: number };

@@ -17,8 +17,10 @@ export function generateSystemSource(path: string, config: ComposeConfig, kind: 
   const services = longRunningServices(path, config);
   const frontends = guessFrontends(services);
   const dependencies = services.filter((service) => !frontends.includes(service));
-  const port = frontends.find((service) => service.port !== null)?.port ?? null;
-  const health = frontends.find(({ healthPath }) => healthPath !== null)?.healthPath ?? null;
+  // Compose sorts the services by name, so a tool such as `adminer` may come first.
+  const withPorts = frontends.filter((service) => service.port !== null);
+  const main = withPorts.find(({ healthPath }) => healthPath !== null) ?? withPorts.find(({ isBuilt }) => isBuilt);
+  const { port = null, healthPath: health = null } = main ?? withPorts[0] ?? {};
   const systemName = name.replace(/[^a-z\d]+/g, '-').replace(/^-|-$/g, '') || 'services';
 
   const nodeList = arrayLiteral(services.flatMap(({ nodes }) => nodes));
@@ -99,6 +101,8 @@ interface ComposeService {
    * its commits when it is killed.
    */
   readonly isDurable: boolean;
+  /** Whether the project builds the service's image, which is then probably its own program. */
+  readonly isBuilt: boolean;
   readonly port: number | null;
   readonly healthPath: string | null;
 }
@@ -155,6 +159,7 @@ function describeService(name: string, service: ServiceConfig): ComposeService {
     dependsOn: [...Object.keys(dependsOn), ...hosts],
     isDataStore: dataStorePattern.test(name) || dataStorePattern.test(image),
     isDurable: isDefaultSql && !JSON.stringify(service).includes('tmpfs'),
+    isBuilt: service.build !== undefined,
     port,
     healthPath: healthUrl === undefined ? null : healthPath,
   };

@@ -115,6 +115,11 @@ withCompose.each([
   ['a variable as the port', { 'compose.yaml': api(`ports: [${variable('MALL_PORT', '81')}]`) }, 'port: 81,'],
   ['a variable as the count', { 'compose.yaml': api(`scale: ${variable('MALLS', '2')}`) }, "['api-1', 'api-2']"],
   ['a service without replicas', { 'compose.yaml': `${api()}  job: { image: job, scale: 0 }` }, "services: ['api']"],
+  [
+    'the port of the service that it builds',
+    { 'compose.yaml': 'services: { web: { build: ., ports: ["81"] }, adminer: { image: adminer, ports: ["82"] } }' },
+    'port: 81,',
+  ],
   ['an include', { 'compose.yaml': `include: [db.yaml]\n${api()}`, 'db.yaml': database }, "['api', 'db']"],
   ['an override', { 'compose.yaml': api(), 'compose.override.yaml': database }, "['api', 'db']"],
 ])('reads %s as Compose does', async (_, files, written) => {
