@@ -18,6 +18,8 @@ interface Driver {
   readonly version: string;
   /** The import specifiers that the module uses. The default is `[name]`. */
   readonly specifiers?: readonly string[];
+  /** The packages that the driver loads only in some runs, and does not install itself. */
+  readonly peers?: readonly string[];
 }
 
 export interface ShippedSystem {
@@ -52,7 +54,12 @@ export const shippedSystems: readonly ShippedSystem[] = [
   },
   { name: 'maelstrom', summary: "your Maelstrom node, with Maelstrom's workloads, such as lin-kv" },
   { name: 'mariadb', summary: 'transactions on one server', driver: mysql2 },
-  { name: 'mongodb', summary: 'a replica set', driver: { name: 'mongodb', version: '6' }, programs: ['micromamba'] },
+  {
+    name: 'mongodb',
+    summary: 'a replica set',
+    driver: { name: 'mongodb', version: '6', peers: ['socks'] },
+    programs: ['micromamba'],
+  },
   { name: 'mysql', summary: 'transactions on one server', driver: mysql2, programs: ['micromamba'] },
   { name: 'nats', summary: 'a replicated JetStream stream', programs: ['go'] },
   { name: 'patroni', summary: 'PostgreSQL with failover, coordinated by etcd', driver: pg },
@@ -114,7 +121,8 @@ export function notInstalledError({ name, driver, programs = [] }: Omit<ShippedS
   const missing = [...new Set(programs)].filter((program) => !isOnPath(program));
   const steps = missing.map((program) => `Install ${hostPrograms[program].name} from ${hostPrograms[program].url}.`);
   if (driver !== undefined) {
-    steps.push(`Run \`npm install --save-dev ${driver.name}@${driver.version}\` in your project.`);
+    const packages = [`${driver.name}@${driver.version}`, ...(driver.peers ?? [])];
+    steps.push(`Run \`npm install --save-dev ${packages.join(' ')}\` in your project.`);
   }
   const needs = describeNeeds({ driver, programs: missing });
   const message = `the system ${name} needs ${needs}, which ${steps.length === 1 ? 'is' : 'are'} not installed`;

@@ -11,6 +11,9 @@ const versionOffset = 44;
 export function javaReleaseOf(jar: string): number {
   // Java ignores the classes in META-INF/versions that are too new for it.
   const isClass = ({ name }: { readonly name: string }) => name.endsWith('.class') && !name.startsWith('META-INF/');
-  const classes = Object.values(unzipSync(readFileSync(jar), { filter: isClass }));
+  // A jar that runs by itself begins with a shell script.
+  const file = readFileSync(jar);
+  const archive = file.subarray(Math.max(0, file.indexOf('PK\x03\x04')));
+  const classes = Object.values(unzipSync(archive, { filter: isClass }));
   return classes.reduce((newest, bytes) => Math.max(newest, (bytes[7] ?? 0) - versionOffset), 0);
 }

@@ -41,7 +41,7 @@ export function imageOf(options: Options): ImageSource {
   const isNeeded = (name: string) => !skipped.test(name) && (name !== 'node_modules' || interpreter === 'node');
   const siblings = folder === undefined ? [] : readdirSync(folder).filter(isNeeded);
   const root = folder ?? dirname(file);
-  const copied = [file, ...siblings.map((name) => join(root, name))].filter(existsSync);
+  const copied = [file, ...siblings.map((name) => join(root, name))].filter(existsSync).filter(hasFiles);
   const context = {
     bridge: fileURLToPath(new URL('bridge', import.meta.url)),
     ...Object.fromEntries(copied.map((path) => [posix.join('app', ...relative(root, path).split(sep)), path])),
@@ -60,15 +60,21 @@ export function imageOf(options: Options): ImageSource {
   };
 }
 
+/** 0 if the jar cannot be read. Java may know better, and says what is wrong otherwise. */
 function requiredJava(jar: string): number {
   try {
     return javaReleaseOf(jar);
-  } catch (cause) {
-    throw new UsageError('bad-option', `--option program=${jar}: it cannot be read as a jar`, {
-      remedy: 'Build it again, and try it with `java -jar`.',
-      cause,
-    });
+  } catch {
+    return 0;
   }
+}
+
+/** Docker cannot copy a folder that has no files. */
+function hasFiles(path: string): boolean {
+  return (
+    !statSync(path).isDirectory() ||
+    readdirSync(path, { recursive: true, withFileTypes: true }).some((entry) => !entry.isDirectory())
+  );
 }
 
 /**

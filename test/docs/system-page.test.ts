@@ -33,7 +33,7 @@ function fieldsOf(name: string): string {
   const declaration = source.statements.filter(ts.isInterfaceDeclaration).find((each) => each.name.text === name);
   const shared = declaration?.heritageClauses?.[0]?.getText().match(/(?<=')\w+(?=')/g) ?? [];
   const lines = (declaration?.members ?? [])
-    .filter(ts.isPropertySignature)
+    .map((member) => member as TypeScript.PropertySignature)
     .map((field) => `- \`${nameOf(field)}\`${field.questionToken ? '' : ' (required)'}: ${summaryOf(field)}`);
   const sharedLines = shared.length === 0 ? [] : [`- ${shared.map((each) => `\`${each}\``).join(', ')}: As above.`];
   return [...sharedLines, ...lines].join('\n');

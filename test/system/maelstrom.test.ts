@@ -318,17 +318,18 @@ describe('a program', () => {
   });
 
   it('gets a Java that can load all classes if it is a jar', () => {
-    const imageFor = (releases: Record<string, number>) => {
+    const imageFor = (releases: Record<string, number>, script = '') => {
       const header = (release: number) => Uint8Array.of(0xca, 0xfe, 0xba, 0xbe, 0, 0, 0, release + 44);
       const jar = join(temporaryFolder(), 'node.jar');
       const classes = Object.entries(releases).map(([name, release]) => [`${name}.class`, header(release)]);
-      writeFileSync(jar, zipSync(Object.fromEntries(classes)));
+      writeFileSync(jar, Buffer.concat([Buffer.from(script), zipSync(Object.fromEntries(classes))]));
       return imageOf({ program: jar });
     };
     expect(imageFor({ Main: 17, 'META-INF/versions/25/Main': 25 })).toMatchObject({
       buildArgs: { PACKAGES: 'default-jre-headless' },
     });
     expect(imageFor({ Main: 8, 'lib/Codec': 25 })).toMatchObject({ conda: ['openjdk>=25'] });
+    expect(imageFor({ Main: 21 }, '#!/bin/sh\nexec java -jar "$0"\n')).toMatchObject({ conda: ['openjdk>=21'] });
   });
 
   it('is refused if it cannot run', () => {
