@@ -10,7 +10,6 @@ interface TrackRecord {
 
 interface MeasuredRow {
   readonly name: string;
-  readonly isHeldOut?: boolean;
   readonly bug: readonly object[];
   readonly control: readonly { readonly valid: unknown }[];
 }
@@ -18,7 +17,6 @@ interface MeasuredRow {
 const load = (path: string) => import(join(root, path));
 const { withSpeedTable } = await load('bench/runner/tables.mjs');
 const { isFind } = await load('test/verdicts/case.mjs');
-const { findingDefault } = await load('test/verdicts/found/cases.mjs');
 const { measuredRows } = await load('test/verdicts/found/suite.mjs');
 const { loadResult } = await load('test/verdicts/track-record/results.mjs');
 const { records } = (await load('test/verdicts/track-record/suite.mjs')) as { records: readonly TrackRecord[] };
@@ -36,38 +34,25 @@ describe('docs/evidence.md', () => {
     expect(page).toBe(withSpeedTable(page, JSON.parse(pageAt('bench/results.json'))));
   });
 
-  it.each([
-    ['| First blind test', 'The first blind test'],
-    ['| Second blind test', 'The second blind test'],
-    ['| Third blind test', 'The third blind test'],
-    ['- **Raft libraries', 'Raft libraries, before tuning'],
-    ['| Raft libraries', 'Raft libraries, after tuning'],
-    ["| [etcd's own list", "etcd's own list, after tuning"],
-  ])('has the stored result after %j', (phrase, title) => {
-    const bugs = recordOf(title).bugs();
-    expect(figureAfter(phrase)).toBe(`${bugs.filter(({ find }) => find).length} of ${bugs.length}`);
-  });
+  it('has the stored results of the blind test', () => {
+    const { cases, bugs } = recordOf('The third blind test');
+    const found = `${bugs().filter(({ find }) => find).length} of ${bugs().length}`;
+    expect(figureAfter('### The blind test')).toBe(found);
+    expect(pageAt('README.md')).toContain(`found ${found} chosen bugs`);
 
-  it('counts the invalid runs of the blind tests', () => {
-    const cases = ['first', 'second', 'third']
-      .map((nth) => `The ${nth} blind test`)
-      .flatMap((title) => recordOf(title).cases);
-    const stored = cases.map(loadResult) as { version: string; counts: { valid: number; invalid: number } }[];
-    expect(rowsOf(page, '| Release | Invalid runs |').map((cells) => cells.slice(0, 2).join('|'))).toEqual(
-      stored.map(({ version, counts: { valid, invalid } }) =>
-        expect.stringContaining(` ${version} | ${invalid} of ${valid + invalid} `),
+    const stored = cases.map(loadResult) as {
+      version: string;
+      counts: { valid: number; invalid: number };
+      finds: object;
+    }[];
+    expect(rowsOf(page, '| Release | Invalid runs |').map((cells) => cells.slice(0, 3).join('|'))).toEqual(
+      stored.map(({ version, counts: { valid, invalid }, finds }) =>
+        expect.stringContaining(` ${version} | ${invalid} of ${valid + invalid} | ${Object.keys(finds).length} of `),
       ),
     );
   });
 
-  it('has the stored results of default runs', () => {
-    const shareOf = (some: readonly MeasuredRow[]) =>
-      `${some.filter((row) => findingDefault(row, row)).length} of ${some.length}`;
-    expect(figureAfter('| [Our list]')).toBe(shareOf(rows));
-    expect(figureAfter('- **Well-known anomalies')).toBe(shareOf(rows.filter(({ isHeldOut }) => isHeldOut)));
-  });
-
-  it('is right that each listed anomaly appeared twice, and has two valid controls', () => {
+  it('is right that each listed bug was reproduced, and has a valid control', () => {
     const isWeaker = (row: MeasuredRow) =>
       row.bug.filter((run) => isFind(row, run)).length < 2 ||
       row.control.map(({ valid }) => valid).join() !== 'true,true';
@@ -75,10 +60,8 @@ describe('docs/evidence.md', () => {
   });
 
   it.each([
-    ['--subject hashicorp', 'subjects/hashicorp'],
     ['--subject textbook', 'subjects/textbook'],
     ['--subject library-app', 'subjects/library-app'],
-    ['--set hand-written', 'planted'],
   ])('counts all mistakes of %s', async (args, module) => {
     const { mistakes } = await load(`scripts/mutants/${module}.mjs`);
     const [, found] = rowsOf(page, '| Program |').find((cells) => cells[3]?.includes(args)) ?? [];

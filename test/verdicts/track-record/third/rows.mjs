@@ -38,6 +38,8 @@ function findCrashInDiff(run, isAcknowledged) {
   );
 }
 
+const neverTruncated = 'Not reached. A server truncated its log in only one run, and not after such a crash.';
+
 const rows = [
   { ticket: '14382', find: outOfReach, miss: 'Out of reach. The module never lists alarms.' },
   { ticket: '15247', find: outOfReach, miss: 'Out of reach. The module has no leases.' },
@@ -89,8 +91,8 @@ const rows = [
   },
   { ticket: '6111', find: outOfReach, miss: "Out of reach. The module's streams never delete a message." },
   { ticket: '6469', find: outOfReach, miss: 'Out of reach. The module reads messages directly, without a consumer.' },
-  { ticket: 'ZOOKEEPER-4785', find: (run) => findCrashInDiff(run, true) },
-  { ticket: 'ZOOKEEPER-4643', find: (run) => findCrashInDiff(run, false) },
+  { ticket: 'ZOOKEEPER-4785', find: (run) => findCrashInDiff(run, true), miss: neverTruncated },
+  { ticket: 'ZOOKEEPER-4643', find: (run) => findCrashInDiff(run, false), miss: neverTruncated },
   {
     ticket: 'ZOOKEEPER-4394',
     find: (run) =>
