@@ -1,7 +1,8 @@
 // Realistic mistakes in the Raft library, and copies of the compiled program that have them.
 
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { moduleOf } from '../packages/entries.ts';
 
 export const root = join(import.meta.dirname, '../..');
 
@@ -17,10 +18,20 @@ export function plant({ name, also, ...change }, folder) {
   return dist;
 }
 
-/** Returns the copy's `dist`. */
+/**
+ * Returns the copy's `dist`. Its entry points lead to the compiled modules instead of the bundle,
+ * so that an edit of a module takes effect.
+ */
 export function copyBuild(checkout, copy) {
   for (const part of ['dist', 'node-image', 'package.json']) {
-    cpSync(join(checkout, part), join(copy, part), { recursive: true });
+    cpSync(join(checkout, part), join(copy, part), { recursive: true, filter: (path) => basename(path) !== 'bundle' });
+  }
+  const { exports } = JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'));
+  const entries = Object.values(exports).filter((entry) => typeof entry === 'object');
+  const modules = entries.map((entry) => [entry.import.default, moduleOf(entry)]);
+  mkdirSync(join(copy, 'dist/bundle'));
+  for (const [path, module] of [...modules, ['dist/bundle/cli.js', 'cli/start']]) {
+    writeFileSync(join(copy, path), `export * from '../${module}.js';\n`);
   }
   symlinkSync(join(checkout, 'node_modules'), join(copy, 'node_modules'));
   return join(copy, 'dist');
