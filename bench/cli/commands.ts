@@ -1,6 +1,6 @@
 // Times commands as whole processes, each in turns with a baseline that lacks what it measures.
 //
-//   npm run build && node bench/cli/commands.ts [--rounds 5] [--json]
+//   npm run build && node bench/cli/commands.ts [--rounds 3] [--json]
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { StoredLedger } from '../../src/runner/nightly/stored-schema.ts';
 
-const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5' }, json: { type: 'boolean' } } });
+const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' }, json: { type: 'boolean' } } });
 const pointsPerSweep = 400;
 const root = join(import.meta.dirname, '../..');
 using directory = mkdtempDisposableSync(join(tmpdir(), 'raft-chaos-commands-'));

@@ -9,6 +9,11 @@ const publishedRows = [
     'Linearizability checker',
     '100,000 operations, 100 keys, 20 clients: whole process',
   ],
+  [
+    '`check`, 1,000,000 on 1,000 keys',
+    'Linearizability checker',
+    '1,000,000 operations, 1,000 keys, 20 clients: whole process',
+  ],
   ['Linearizability alone, 10,000 operations', 'Linearizability checker', '10,000 operations: cold'],
   ['Isolation, 100,000 transactions', 'Transaction checker', 'serializable: time'],
   ['Memory to check an eight-hour run', 'Checking eight hours', 'check: peak memory'],
