@@ -53,7 +53,10 @@ function nightAfter(count: number): () => number {
   }));
   return () => {
     using folder = mkdtempDisposableSync(join(directory.path, 'night-'));
-    writeFileSync(join(folder.path, 'ledger.json'), JSON.stringify({ ...ledger, failures: [], sweeps }));
+    writeFileSync(
+      join(folder.path, 'ledger.json'),
+      JSON.stringify({ ...ledger, failures: [], unfixedCount: 0, sweeps }),
+    );
     return timeCommand(
       'nightly --backend sim --workload register --nemesis none --time-limit 2 --seed 1 --seeds 1 --nightly-dir',
       folder.path,
