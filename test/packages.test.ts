@@ -221,7 +221,7 @@ describe('the installed packages', { tags: 'slow' }, () => {
       ]),
     );
     const needless =
-      /^(src|test|bench|dist\/\.|docs\/(api|index|evidence|found|node_modules|package|\.vitepress))|\.(map|png|webp|tgz)$/;
+      /^(src|test|bench|dist\/\.|docs\/(api|index|evidence|found|node_modules|package|\.vitepress))|\.(png|webp|tgz)$|^(?!dist\/bundle).*\.map$/;
     expect(files.filter((path) => needless.test(path))).toEqual([]);
   });
 
