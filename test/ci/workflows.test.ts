@@ -29,7 +29,7 @@ const skippedSteps = {
   'Install what compiles Redis': '`.ci/run` installs the same packages',
   'Make the packages': 'test/packages.test.ts packs and installs them',
   'Build the site': 'it takes minutes',
-  'Publish a package': 'it needs npm',
+  'Stage a package, for a maintainer to approve': 'it needs npm',
   "Move the action's major tag, and create the release": 'it needs GitHub',
   'Audit the runtime dependencies': "it needs npm's advisories, which change",
   'Build the agent': '`.ci/run` has built it',
