@@ -15,6 +15,7 @@ import { minFailures } from '../../checker/health/liveness.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { restoreMembership, wasDeclined } from '../../cluster/membership.ts';
 import { wholeCluster } from '../../cluster/reports.ts';
+import { episodesOf } from '../../history/events.ts';
 import { type ActionCall, actionLogOf } from '../../nemesis/actions/action-log.ts';
 import { callAction } from '../../nemesis/actions/call.ts';
 import { changeInTurn } from '../../nemesis/faults/membership.ts';
@@ -28,6 +29,8 @@ interface Failure {
   readonly error: string;
   /** Whether a correct system may also fail in this way. If so, the failure is only a warning. */
   readonly isExcused: boolean;
+  /** Set if every call that failed ran into its timeout. */
+  readonly hasTimedOut?: boolean;
 }
 
 interface DueAction {
@@ -44,6 +47,14 @@ interface DueAction {
 
 const noWritesDoubt =
   "no write gave it anything to do: raise --rate, or have it throw `new Refused(reason, 'declined')` then";
+
+const ballastDoubt =
+  "it only timed out, and may just need longer for the ballast that the sweep has stored: raise the system's failoverMs";
+
+/** Whether the run has made the data larger than it was when its actions worked. */
+function hasBallast({ history }: Run): boolean {
+  return episodesOf(history).some(({ episode }) => episode.steps.some(({ kind }) => kind === 'ballast'));
+}
 
 /** Returns a condition for each action to repeat, in the order in which they must run. */
 export function actionsWorkAgain(run: Run): Condition[] {
@@ -108,6 +119,9 @@ function worksAgain(
     }
 
     await requireWorkingHarness(run);
+    if (failure.hasTimedOut && hasBallast(run)) {
+      return { gaps: [], doubt: `${summary}, but ${ballastDoubt}` };
+    }
     // Missing writes leave no doubt if they are missing because the cluster is stalled.
     const mayBeIdle = needsWrites && writes.acknowledgedWrites() === start.writeCount && !writes.areStalled();
     return mayBeIdle ? { gaps: [], doubt: `${summary}, but ${noWritesDoubt}` } : { ...failed, isLast: true };
@@ -140,6 +154,7 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
     const errors: string[] = [];
     const otherErrors: string[] = [];
     const refusals: string[] = [];
+    let hasTimedOut = true;
     for (const node of servingNodes(cluster).filter((each) => !succeededOn.has(each))) {
       const failure = await callAction(name, node, cluster);
       if (failure === null) {
@@ -147,6 +162,7 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
       } else if (failure.isDeclined) {
         refusals.push(`${node}: ${failure.message}`);
       } else {
+        hasTimedOut &&= failure.hasTimedOut;
         (hasWorkedOn(node) ? errors : otherErrors).push(`${node}: ${failure.message}`);
       }
     }
@@ -154,10 +170,10 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
     if (succeededOn.size === 0) {
       // Without a known leader, an error may come from a node that has merely changed its role.
       const isExcused = refusals.length > 0 && (error === undefined || leader === null);
-      return { error: error ?? [...refusals, ...otherErrors].join('; '), isExcused };
+      return { error: error ?? [...refusals, ...otherErrors].join('; '), isExcused, hasTimedOut };
     }
     const worksOnManyNodes = succeededOn.size > 1 || (leader !== null && followers.size > 1);
-    return worksOnManyNodes && error !== undefined ? { error, isExcused: false } : null;
+    return worksOnManyNodes && error !== undefined ? { error, isExcused: false, hasTimedOut } : null;
   };
   return { name, isRepeatable: successes.length > 1, needsWrites: true, attempt };
 }

@@ -3,7 +3,7 @@
 import { present } from '../../base/assert.ts';
 import { shortenError } from '../../base/error-text.ts';
 import { messageOf } from '../../base/errors.ts';
-import { withTimeout } from '../../base/ports/clock.ts';
+import { deadlineAfter, withTimeout } from '../../base/ports/clock.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { type Action, nodeActionsOf } from '../../system/actions.ts';
 import { isRefused, TestedNode } from '../../system/tested-node.ts';
@@ -14,6 +14,7 @@ const minTimeoutMs = 10_000;
 interface CallFailure {
   readonly message: string;
   readonly isDeclined: boolean;
+  readonly hasTimedOut: boolean;
 }
 
 /** Resolves to null on success. */
@@ -25,11 +26,13 @@ export function callAction(action: string, node: string, cluster: Cluster): Prom
 export async function callOnNode(run: Action, node: string, cluster: Cluster): Promise<CallFailure | null> {
   const timeoutMs = Math.max(minTimeoutMs, cluster.system.failoverMs ?? 0);
   const call = async () => run(new TestedNode(node, cluster, timeoutMs), cluster.plan);
+  // A real timer may fire slightly early.
+  const deadline = deadlineAfter(cluster.clock, 0.99 * timeoutMs);
   try {
     await withTimeout(cluster.clock, timeoutMs, call());
     return null;
   } catch (thrown) {
     const message = shortenError(messageOf(thrown));
-    return { message, isDeclined: isRefused(thrown) && thrown.code === 'declined' };
+    return { message, isDeclined: isRefused(thrown) && thrown.code === 'declined', hasTimedOut: deadline.isExpired() };
   }
 }

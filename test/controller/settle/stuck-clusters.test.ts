@@ -103,6 +103,30 @@ describe('an action on a node', () => {
     expect(found).toMatch(/^no-recovery: .*the action snapshot still failed .* n3: .*a snapshot is in progress/);
   });
 
+  it.each([
+    ['unknown after ballast, which may have made it slow', 'ballast', 'unknown'],
+    ['invalid otherwise', 'flood', false],
+  ] as const)('that times out is %s', async (_, kind, valid) => {
+    let calls = 0;
+    const { observer: _observer, ...opaque } = raft;
+    const backUp = () => (++calls > 2 ? new Promise(() => {}) : Promise.resolve());
+    const system = {
+      ...opaque,
+      actions: { backUp },
+      survives: ['pause'],
+      scenarios: [],
+      ballast: () => Promise.resolve(),
+    };
+    const backUps = [100, 400].map((atMs) => ({ kind: 'nemesis', nemesis: 0, atMs, forMs: 100 }) as const);
+    const plannedEpisodes: Episode[] = [
+      { electionMs: 300, steps: [...backUps, { kind: 'nemesis', nemesis: 1, atMs: 800, forMs: 500 }] },
+      { electionMs: 300, steps: [{ kind, target: 'all', choice: 0, size: 0, amount: 10 }] },
+    ];
+    const request = { nemeses: ['action:fault=none', 'pause'], scenario: 'timed', finalRestart: 'none' } as const;
+    const result = await run(system, { ...request, recoveryTimeoutMs: 5000, plannedEpisodes });
+    expect([result.valid, result.summary]).toEqual([valid, expect.stringContaining('backUp still failed')]);
+  });
+
   it('is not excused by its success on one node', async () => {
     const { found } = await runStyle('bad-snapshot', { nemeses: [...nemeses, 'pause:nodes=n2:at=4.5:for=1'] });
     expect(found).toMatch(/the action snapshot still failed/);
