@@ -113,7 +113,7 @@ it('explains an error only by an effective fault at its time, or by the final re
   const recovery = { ...restart, index: 1, time: 22e9, type: 'info', f: 'recovery', value: null } as const;
   const history = [restart, recovery, { ...restart, index: 2, time: 30e9 }];
   const isExplained = disruptionTest({ ...results, faults, outages: [] }, history);
-  const request = requestsOf(operations)[0]!;
+  const request = requestsOf(operations).next().value!;
   const explained = [1, 5, 7, 9, 11, 21, 25, 31].filter((s) =>
     isExplained({ ...request, beginNs: s * 1e9, endNs: s * 1e9 }),
   );

@@ -36,7 +36,9 @@ export function repeatedIdRow(
   if (kind !== 'duplicated' || details?.['id'] === undefined) {
     return null;
   }
-  const successes = requestsOf(history).filter(({ completion }) => completion.type === 'ok');
+  const successes = requestsOf(history)
+    .filter(({ completion }) => completion.type === 'ok')
+    .toArray();
   const originals = findOriginals(successes);
   const repeat = [...originals.keys()].find(({ completion }) => completion.index === operations.at(-1));
   if (repeat === undefined) {

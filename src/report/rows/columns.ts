@@ -4,6 +4,9 @@
 import type { PanelData, Row } from './row.ts';
 
 export type PackedPanel = Omit<PanelData, 'rows'> & { readonly columns: Columns };
+export type UnpackedPanel = Omit<PanelData, 'rows'> & { readonly rows: readonly RowView[] };
+
+type Cell = Row['cells'][string];
 
 interface Columns {
   /** In microseconds since the previous row that has a time. */
@@ -14,8 +17,8 @@ interface Columns {
   readonly indices: readonly (readonly number[] | 0)[];
   readonly items: readonly (readonly string[] | 0)[];
   readonly notes: readonly (Row['note'] | 0)[];
-  /** Zero stands for a cell that a row lacks. */
-  readonly cells: Readonly<Record<string, readonly (Row['cells'][string] | 0)[]>>;
+  /** Zero stands for a cell that a row lacks, or that is empty. */
+  readonly cells: Readonly<Record<string, readonly (Cell | 0)[]>>;
 }
 
 /** An operation has `indices`, from which its `items` and its cell `number` follow. */
@@ -44,31 +47,71 @@ export function toColumns(rows: readonly SourceRow[]): Columns {
     indices,
     items: rows.map(({ items }) => items ?? 0),
     notes: rows.map(({ note }) => note ?? 0),
-    cells: Object.fromEntries([...names].map((name) => [name, rows.map(({ cells }) => cells[name] ?? 0)])),
+    cells: Object.fromEntries(
+      [...names].map((name) => [name, rows.map(({ cells }) => (cells[name]?.length ? cells[name] : 0))]),
+    ),
   };
 }
 
-export function fromColumns(columns: Columns): Row[] {
-  const cellColumns = Object.entries(columns.cells);
+export function fromColumns(columns: Columns): RowView[] {
   let [timeUs, lastIndex] = [0, 0];
-  return columns.times.map((sinceUs, position): Row => {
+  return columns.times.map((sinceUs, position) => {
     timeUs += sinceUs ?? 0;
-    const indices = (columns.indices[position] || []).map((difference) => lastIndex + difference);
-    lastIndex = indices[0] ?? lastIndex;
-    const cells: Record<string, Row['cells'][string]> = indices.length > 0 ? { number: `#${indices.join(', #')}` } : {};
-    for (const [name, values] of cellColumns) {
-      const value = values[position] ?? 0;
-      if (value !== 0) {
-        cells[name] = value;
-      }
-    }
-    const lengthUs = columns.ends[position] ?? null;
-    return {
-      items: columns.items[position] || indices.map((index) => `op${index}`),
-      time: sinceUs === null ? null : timeUs / 1e6,
-      end: lengthUs === null ? undefined : (timeUs + lengthUs) / 1e6,
-      cells,
-      note: columns.notes[position] || undefined,
-    };
+    const row = new RowView(columns, position, timeUs, lastIndex);
+    lastIndex += (columns.indices[position] || undefined)?.[0] ?? 0;
+    return row;
   });
+}
+
+/**
+ * A row that reads its values from the columns when asked. A page shows few of its rows, and would
+ * take seconds to build them all.
+ */
+export class RowView implements Row {
+  readonly #columns: Columns;
+  readonly #position: number;
+  readonly #timeUs: number;
+  readonly #lastIndex: number;
+
+  constructor(columns: Columns, position: number, timeUs: number, lastIndex: number) {
+    this.#columns = columns;
+    this.#position = position;
+    this.#timeUs = timeUs;
+    this.#lastIndex = lastIndex;
+  }
+
+  get time(): number | null {
+    return this.#columns.times[this.#position] === null ? null : this.#timeUs / 1e6;
+  }
+
+  get end(): number | undefined {
+    const lengthUs = this.#columns.ends[this.#position] ?? null;
+    return lengthUs === null ? undefined : (this.#timeUs + lengthUs) / 1e6;
+  }
+
+  get note(): Row['note'] {
+    return this.#columns.notes[this.#position] || undefined;
+  }
+
+  get items(): readonly string[] {
+    return this.#columns.items[this.#position] || this.#indices().map((index) => `op${index}`);
+  }
+
+  get cells(): Row['cells'] {
+    const cells: Record<string, Cell> = { number: this.cell('number') };
+    for (const name in this.#columns.cells) {
+      cells[name] = this.cell(name);
+    }
+    return cells;
+  }
+
+  /** Returns the empty string for a cell that the row lacks. */
+  cell(name: string): Cell {
+    const indices = name === 'number' ? this.#indices() : [];
+    return indices.length > 0 ? `#${indices.join(', #')}` : this.#columns.cells[name]?.[this.#position] || '';
+  }
+
+  #indices(): number[] {
+    return (this.#columns.indices[this.#position] || []).map((difference) => this.#lastIndex + difference);
+  }
 }

@@ -2,7 +2,7 @@
 // as in `operations.node=n2`: a control writes its value there, and the panel is drawn from there.
 
 import { formatCount, plural } from '../../../base/format.ts';
-import { fromColumns, type PackedPanel } from '../../rows/columns.ts';
+import { fromColumns, type PackedPanel, type RowView, type UnpackedPanel } from '../../rows/columns.ts';
 import type { PanelData, Row } from '../../rows/row.ts';
 import { unpack } from '../dom.ts';
 import { formatRowTime } from '../time-format.ts';
@@ -21,7 +21,7 @@ export function enableRows(): void {
   }
 }
 
-function enablePanel(section: HTMLElement, data: PanelData): void {
+function enablePanel(section: HTMLElement, data: UnpackedPanel): void {
   const form = find(section, 'form');
   const output = find(section, 'output');
   const showAll = find(section, 'button');
@@ -44,7 +44,7 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
   const update = (): void => {
     const selection = currentSelection();
     const { range } = selection;
-    const tests: ((row: Row) => boolean)[] = [];
+    const tests: ((row: RowView) => boolean)[] = [];
     for (const control of controls) {
       const value = urlParameters().get(parameter(control)) ?? '';
       control.value = value;
@@ -98,7 +98,7 @@ function find<Tag extends keyof HTMLElementTagNameMap>(section: HTMLElement, tag
  * Removes the columns and filters for which this run has no values, such as the key in a workload
  * without keys.
  */
-function removeUnusedColumns(section: HTMLElement, { faults }: PanelData, entries: readonly Row[]): void {
+function removeUnusedColumns(section: HTMLElement, { faults }: PanelData, entries: readonly RowView[]): void {
   for (const element of section.querySelectorAll<HTMLElement>('[data-column]')) {
     const { column = '' } = element.dataset;
     if (!isColumnUsed(column, faults, entries)) {
@@ -107,22 +107,27 @@ function removeUnusedColumns(section: HTMLElement, { faults }: PanelData, entrie
   }
 }
 
-function isColumnUsed(column: string, faults: PanelData['faults'], entries: readonly Row[]): boolean {
+function isColumnUsed(column: string, faults: PanelData['faults'], entries: readonly RowView[]): boolean {
   switch (column) {
     case 'text':
       return true;
     case 'faults':
       return faults.length > 0;
     case 'time':
-      return entries.some(({ time, cells }) => time !== null || 'time' in cells);
+      return entries.some((row) => row.time !== null || row.cell('time') !== '');
     default:
-      return entries.some(({ cells }) => cells[column]?.length);
+      return entries.some((row) => row.cell(column) !== '');
   }
 }
 
-function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
-  const distinct = new Set(entries.map(({ cells }) => cells[choice.name] ?? ''));
-  const values = new Set([...distinct].flat());
+function addChoices(choice: HTMLSelectElement, entries: readonly RowView[]): void {
+  const values = new Set<string>();
+  for (const row of entries) {
+    const cell = row.cell(choice.name);
+    for (const value of typeof cell === 'string' ? [cell] : cell) {
+      values.add(value);
+    }
+  }
   values.delete('');
   const sorted = [...values].sort(new Intl.Collator('en', { numeric: true }).compare);
   for (const value of sorted) {
@@ -134,11 +139,11 @@ function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
  * Returns the predicate for a filter. A column's filter matches the exact value. The search box
  * matches rows that contain all of its words, ignoring case.
  */
-function testFor(name: string, value: string): (row: Row) => boolean {
+function testFor(name: string, value: string): (row: RowView) => boolean {
   if (name !== 'search') {
-    return ({ cells }) => {
+    return (row) => {
       // A cell holds one value, or a list of them.
-      const cell = cells[name];
+      const cell = row.cell(name);
       return typeof cell === 'object' ? cell.includes(value) : cell === value;
     };
   }
@@ -161,12 +166,12 @@ const toleranceS = 0.001;
  * Returns the index of the selected row, or else of the last row that began by the time of the
  * cursor. Null if there is no cursor.
  */
-function cursorPosition(rows: readonly Row[], { at, item }: Selection): number | null {
+function cursorPosition(rows: readonly RowView[], { at, item }: Selection): number | null {
   const around = at === null ? null : ([at - toleranceS, at + toleranceS] as const);
-  const isItem = ({ items, cells }: Row): boolean =>
-    item !== null && (items.includes(item) || cells['anomaly']?.includes(item) === true);
+  const isItem = (row: RowView): boolean =>
+    item !== null && (row.items.includes(item) || row.cell('anomaly').includes(item));
   // Of the operations that an anomaly cites, the one that ends at the cursor has gone wrong.
-  const candidates = rows.filter((row) => isItem(row) && isInRange(row, around));
+  const candidates = rows.filter((row) => isInRange(row, around) && isItem(row));
   const distance = ({ time, end }: Row): number => Math.abs((end ?? time ?? 0) - (at ?? 0));
   const [selected] = at === null ? candidates : candidates.sort((a, b) => distance(a) - distance(b));
   if (selected !== undefined) {
