@@ -4,8 +4,9 @@
 import { shortenError } from '../../base/error-text.ts';
 import { formatCount, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { clientPairs, type Operation } from '../../history/operation.ts';
+import type { Operation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
+import { PendingInvocations } from '../pending-invocations.ts';
 import type { ErrorGroup } from '../verdict.ts';
 
 /** An error as PostgreSQL sent it. */
@@ -72,28 +73,39 @@ export interface FailedRequest extends Request {
   readonly source: string | undefined;
 }
 
-/** The completed operations, in the order of their completion. */
-export function requestsOf(history: readonly Operation[]): Request[] {
+/**
+ * Yields the completed operations, in the order of their completion. A long run has millions, so
+ * filter them before you collect them.
+ */
+export function* requestsOf(history: readonly Operation[]): Generator<Request, undefined> {
   const traits = traitsOf(history);
-  const requests = clientPairs(history).flatMap(({ invocation, completion }) => {
-    if (completion === null) {
-      return [];
+  const pending = new PendingInvocations<Operation>();
+  for (const operation of history) {
+    const { process, type, node = '', time: endNs = 0 } = operation;
+    if (process === 'nemesis') {
+      continue;
     }
-    const { node = '', time: endNs = 0 } = completion;
-    const outcome = traits.outcomeOf(completion);
-    const mayBlock = traits.mayBlock(invocation);
-    return { invocation, completion, outcome, mayBlock, node, beginNs: invocation.time ?? 0, endNs };
-  });
-  return requests.sort((a, b) => a.completion.index - b.completion.index);
+    if (type === 'invoke') {
+      pending.begin(operation, operation);
+      continue;
+    }
+    // In a history without invocations, a completion stands for its whole call.
+    const invocation = pending.complete(operation) ?? (type === 'info' ? undefined : operation);
+    if (invocation !== undefined) {
+      const outcome = traits.outcomeOf(operation);
+      const mayBlock = traits.mayBlock(invocation);
+      yield { invocation, completion: operation, outcome, mayBlock, node, beginNs: invocation.time ?? 0, endNs };
+    }
+  }
 }
 
 export function failedRequests(
-  requests: readonly Request[],
+  requests: Iterable<Request>,
   serverErrors: ServerErrors | undefined,
   redact: (text: string) => string,
 ): FailedRequest[] {
   const matchers = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, responseMatcher(errors)]));
-  return requests.flatMap((request) => {
+  const failures = Iterator.from(requests).flatMap((request): FailedRequest[] => {
     const { error } = request.completion;
     if (isServed(request.outcome) || error === undefined) {
       return [];
@@ -107,16 +119,12 @@ export function failedRequests(
       request.completion.type === 'info' && status !== undefined && !text.includes(`status ${status}`);
     const seen = omitsStatus ? `${text} (status ${status})` : text;
     const message = withDetail(withDetail(seen, 'logged', logged), 'PostgreSQL reported', database?.message);
-    return {
-      ...request,
-      kind: kindOf(request.completion, status),
-      message,
-      redactedMessage: redact(message),
-      status,
-      sqlState: database?.sqlState,
-      source,
-    };
+    const kind = kindOf(request.completion, status);
+    return [
+      { ...request, kind, message, redactedMessage: redact(message), status, sqlState: database?.sqlState, source },
+    ];
   });
+  return failures.toArray();
 }
 
 /** Appends an error to a message, unless the message quotes it already. */

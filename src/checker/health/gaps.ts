@@ -73,7 +73,8 @@ function commonestError(
   const failed = requestsOf(history.slice(0, index))
     .filter(({ outcome, beginNs }) => !isServed(outcome) && beginNs >= time - value.durationNs)
     .filter(({ invocation, node }) => nodes.includes(node) || nodes.includes(invocation.node ?? node))
-    .filter(({ invocation }) => failing === undefined || invocation.f === failing.f);
+    .filter(({ invocation }) => failing === undefined || invocation.f === failing.f)
+    .toArray();
   const late = failed.filter(({ endNs }) => endNs >= time - value.durationNs / 2);
   const errors = (late.length > 0 ? late : failed)
     .flatMap(({ completion }) => completion.error ?? [])
@@ -94,7 +95,8 @@ function lastFailures({ node, f, key, code, failed, attempted }: FailingOperatio
   const traits = traitsOf(history);
   const calls = requestsOf(history)
     .filter(({ invocation }) => invocation.node === node && invocation.f === f)
-    .filter(({ invocation }) => key === undefined || traits.keysOf(invocation).includes(key));
+    .filter(({ invocation }) => key === undefined || traits.keysOf(invocation).includes(key))
+    .toArray();
 
   const failures: Request[] = [];
   let servedCount = 0;

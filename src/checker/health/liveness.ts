@@ -114,6 +114,7 @@ function mayBeStall({ index, time = 0, value }: Wait, history: readonly Operatio
     case 'last-failures':
       return requestsOf(history.slice(0, index))
         .filter(({ outcome }) => outcome === 'failed')
+        .toArray()
         .slice(-minFailures)
         .some(({ beginNs, endNs }) => machine.stalledNs(beginNs - grace.stallAftermathNs, endNs) > 0);
     case 'certain':

@@ -4,6 +4,7 @@
 // or group, and this file decides what they prove.
 
 import { formatElapsed, formatList, plural } from '../../base/format.ts';
+import { distinct } from '../../base/multimap.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
@@ -368,7 +369,7 @@ function toAttempt({ invocation, completion }: Pair, traits: TraitTable, table: 
   const endNs = completion?.time ?? Number.POSITIVE_INFINITY;
   const hungAt = completion?.type === 'info' ? completion.node : undefined;
   const isWrite = traits.isClusterWrite(invocation);
-  const keys = [...new Set(traits.keysOf(invocation))];
+  const keys = distinct(traits.keysOf(invocation));
   const groups = table.holdersOfAll(keys);
   const mayBlock = traits.mayBlock(invocation);
   return { invocation, isWrite, mayBlock, keys, groups, beginNs, endNs, outcome, error: completion?.error, hungAt };

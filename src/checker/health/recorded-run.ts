@@ -1,13 +1,12 @@
 import type { Operation } from '../../history/operation.ts';
 import type { CheckerResult } from '../verdict.ts';
-import type { FailedRequest, Request } from './failed-requests.ts';
+import type { FailedRequest } from './failed-requests.ts';
 import type { MachineLoad } from './machine.ts';
 
 /** A run's history, with what several checks derive from it. */
 export interface RecordedRun {
   readonly history: readonly Operation[];
   readonly machine: MachineLoad;
-  readonly requests: readonly Request[];
   readonly failures: readonly FailedRequest[];
 }
 

@@ -6,7 +6,7 @@ import { type HarnessEvent, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import { noticedFaults } from './excuses.ts';
-import { requestsOf } from './failed-requests.ts';
+import { type Request, requestsOf } from './failed-requests.ts';
 
 const slowConvergenceNs = 120e9;
 const slowConvergenceWarning =
@@ -34,17 +34,18 @@ const slowNs = 250e6;
  */
 function slowKinds({ time = 0, value }: HarnessEvent<'settle'>, history: readonly Operation[]): string[] {
   const traits = traitsOf(history);
-  const successes = requestsOf(history).filter(
-    ({ completion }) => completion.type === 'ok' && !traits.mayBlock(completion),
-  );
   const firstFaultNs = noticedFaults(history)[0]?.startTime ?? 0;
-  const medianNs = (f: string, fromNs: number, toNs: number) => {
-    const calls = successes.filter(
-      ({ invocation, beginNs, endNs }) => invocation.f === f && fromNs <= beginNs && endNs <= toNs,
-    );
-    return quantile(Float64Array.from(calls, ({ beginNs, endNs }) => endNs - beginNs).sort(), 0.5) ?? Number.NaN;
-  };
-  return [...new Set(successes.map(({ invocation }) => invocation.f))].filter(
-    (f) => medianNs(f, time - value.durationNs, time) > Math.max(slowNs, slowdown * medianNs(f, 0, firstFaultNs)),
-  );
+  const isIn = ({ beginNs, endNs }: Request, fromNs: number, toNs: number) => fromNs <= beginNs && endNs <= toNs;
+  const isEarly = (request: Request) => isIn(request, 0, firstFaultNs);
+  const isLate = (request: Request) => isIn(request, time - value.durationNs, time);
+  const successes = requestsOf(history)
+    .filter(({ completion }) => completion.type === 'ok' && !traits.mayBlock(completion))
+    .filter((request) => isEarly(request) || isLate(request));
+  const medianNs = (calls: readonly Request[]) =>
+    quantile(Float64Array.from(calls, ({ beginNs, endNs }) => endNs - beginNs).sort(), 0.5) ?? Number.NaN;
+  return [...Map.groupBy(successes, ({ invocation }) => invocation.f)]
+    .filter(
+      ([, calls]) => medianNs(calls.filter(isLate)) > Math.max(slowNs, slowdown * medianNs(calls.filter(isEarly))),
+    )
+    .map(([f]) => f);
 }

@@ -105,9 +105,8 @@ function checkStartedRun(
   { crashOrigins, serverErrors, workload, ...limits }: CheckRunOptions,
 ): Results {
   const machine = new MachineLoad(history, delayToleranceOf(spec));
-  const requests = requestsOf(history);
-  const failures = failedRequests(requests, serverErrors, redact);
-  const ofKind = rulesOf(spec.system.kind).check?.(spec, { history, machine, requests, failures });
+  const failures = failedRequests(requestsOf(history), serverErrors, redact);
+  const ofKind = rulesOf(spec.system.kind).check?.(spec, { history, machine, failures });
   const hangs = commonRules.checkHangs(history, spec.system.expectedErrors);
   const shortfalls = shortfallsOf(spec, history, machine);
   const logs = lastEvent(history, 'node-logs')?.value;

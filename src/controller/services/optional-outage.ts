@@ -51,7 +51,7 @@ export function optionalOutageRow(
   if (kind !== 'unexplained-timeout' && kind !== 'unexplained-error') {
     return null;
   }
-  const requests = requestsOf(history);
+  const requests = requestsOf(history).toArray();
   const failures = failedRequests(requests, undefined, (text) => text);
   const failure = failures.find(({ completion }) => operations.includes(completion.index));
   const disruptions = disruptionsOf(history, spec);

@@ -1,7 +1,7 @@
 // Checks a service's failed requests and graceful shutdowns. A replicated system may fail requests
 // without any fault, as during an election, so its errors are listed but not checked.
 
-import { isExpected } from '../../../checker/health/failed-requests.ts';
+import { isExpected, requestsOf } from '../../../checker/health/failed-requests.ts';
 import type { Checks, RecordedRun } from '../../../checker/health/recorded-run.ts';
 import { capabilitiesOf } from '../../../cluster/capabilities.ts';
 import type { ServiceSpec } from '../inputs.ts';
@@ -9,10 +9,12 @@ import { disruptionsOf, recoveryNsOf } from './disruptions.ts';
 import { checkErrors, type ServiceRun } from './errors.ts';
 import { checkShutdowns, shutdownWarnings } from './shutdowns.ts';
 
-export function checkService(spec: ServiceSpec, { history, machine, requests, failures }: RecordedRun): Checks {
+export function checkService(spec: ServiceSpec, { history, machine, failures }: RecordedRun): Checks {
   const run: ServiceRun = {
     history,
-    successes: requests.filter(({ completion }) => completion.type === 'ok'),
+    successes: requestsOf(history)
+      .filter(({ completion }) => completion.type === 'ok')
+      .toArray(),
     failures: failures.filter((failure) => !isExpected(failure, spec.system.expectedErrors)),
     disruptions: disruptionsOf(history, spec),
     machine,

@@ -67,9 +67,8 @@ function check(calls: readonly Call[], fields: object = {}, serverErrors?: Serve
     .map((operation, index) => ({ ...operation, index }));
 
   const machine = new MachineLoad(history, delayToleranceOf(spec));
-  const requests = requestsOf(history);
-  const failures = failedRequests(requests, serverErrors, (text) => text);
-  const checks = rulesOf(spec.system.kind).check?.(spec, { history, machine, requests, failures }) ?? {
+  const failures = failedRequests(requestsOf(history), serverErrors, (text) => text);
+  const checks = rulesOf(spec.system.kind).check?.(spec, { history, machine, failures }) ?? {
     results: {},
     warnings: [],
   };
