@@ -10,7 +10,7 @@ interface JetStreamInfo {
 }
 
 interface Replica {
-  readonly cluster?: { readonly leader?: string };
+  readonly cluster?: { readonly leader?: string; readonly replicas?: readonly unknown[] };
   readonly state: { readonly last_seq: number; readonly messages: number; readonly bytes: number };
 }
 
@@ -20,13 +20,15 @@ async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
 }
 
 function statusOf(replica: Replica | undefined, node: TestedNode): GroupStatus {
-  if (replica === undefined) {
+  // Until a starting server has joined the stream's group, it names itself as the leader, and no
+  // replicas. Its files may still have a hole then, which it repairs from its Raft log.
+  if (replica?.cluster?.leader === undefined || replica.cluster.replicas === undefined) {
     return { isLeader: false };
   }
   // NATS has no hash of a stream, but its size shows most messages that a replica lacks.
   const { last_seq: index, messages, bytes } = replica.state;
   const applied = { index, digest: `${messages} messages, ${bytes} bytes` };
-  return { isLeader: replica.cluster?.leader === node.name, applied };
+  return { isLeader: replica.cluster.leader === node.name, applied };
 }
 
 /**

@@ -1,0 +1,31 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, it } from 'vitest';
+import nats from '../../systems/nats.ts';
+
+/** The status of n2 in the stream's group, if its monitoring port describes the group like this. */
+async function statusWith(cluster: object) {
+  const replica = { cluster, state: { last_seq: 9, messages: 4, bytes: 80 } };
+  const body = JSON.stringify({ account_details: [{ stream_detail: [replica] }] });
+  await using server = createServer((_, response) => response.end(body)).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const node = { name: 'n2', mappedAddress: async () => ({ host: '127.0.0.1', port }) };
+  const { groups } = (await nats.status!(node as never, {} as never)) as { groups: Record<string, object> };
+  return { ...groups['chaos'], holds: undefined };
+}
+
+it.each([
+  ['has not joined the group', { leader: 'n2' }],
+  ['knows no leader', { replicas: [{ name: 'n1' }] }],
+])('a server that %s neither leads nor has a state to compare', async (_, cluster) => {
+  expect(await statusWith(cluster)).toEqual({ isLeader: false });
+});
+
+it.each(['n1', 'n2'])('a member whose leader is %s reports its state', async (leader) => {
+  expect(await statusWith({ leader, replicas: [{ name: 'n3' }] })).toEqual({
+    isLeader: leader === 'n2',
+    applied: { index: 9, digest: '4 messages, 80 bytes' },
+  });
+});
