@@ -13,7 +13,7 @@ export function logPositionOf({ kind, details }: Anomaly): number | null {
 const edgeDescriptions: Readonly<Record<string, string>> = {
   ww: 'the next transaction overwrote this one’s write',
   wr: 'the next transaction read this one’s write',
-  rw: 'the next transaction overwrote a value that this one read',
+  rw: 'the next transaction changed what this one had read, or what its query matched',
   realtime: 'this transaction completed before the next one began',
   process: 'the same process ran this transaction first',
 };
