@@ -23,10 +23,9 @@ it.skipIf(!needsProgram('go', 'version'))(
   'the Go example writes a valid history',
   { tags: 'slow', timeout: 120_000 },
   async () => {
-    const [, code = ''] = /```go\n(.*?)```/s.exec(page) ?? [];
+    const program = join(import.meta.dirname, '../../examples/recorder/record.go');
     await withDirectory(async (directory) => {
-      writeFileSync(join(directory, 'client.go'), code);
-      const recorded = spawnSync('go', ['run', 'client.go'], { cwd: directory, encoding: 'utf8' });
+      const recorded = spawnSync('go', ['run', program], { cwd: directory, encoding: 'utf8' });
       expect(recorded).toMatchObject({ status: 0, stderr: '' });
       const { stdout, status } = await runInProcess(['check', join(directory, 'history.jsonl')]);
       expect(stdout).toContain('all 2 operations on "x" are linearizable');
