@@ -24,7 +24,8 @@ export function pageData<Data>(): Data {
 
 /** Decodes data that was embedded as gzipped JSON in base64. */
 export function unpack<Data>(base64: string): Promise<Data> {
-  const bytes = Uint8Array.fromBase64(base64);
+  const binary = atob(base64);
+  const bytes = new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
   return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream('gzip'))).json();
 }
 
