@@ -22,7 +22,7 @@ async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
 function statusOf(replica: Replica | undefined, node: TestedNode): GroupStatus {
   // Until a starting server has joined the stream's group, it names itself as the leader, and no
   // replicas. Its files may still have a hole then, which it repairs from its Raft log.
-  if (replica?.cluster?.leader === undefined || replica.cluster.replicas === undefined) {
+  if (replica?.cluster?.replicas === undefined) {
     return { isLeader: false };
   }
   // NATS has no hash of a stream, but its size shows most messages that a replica lacks.

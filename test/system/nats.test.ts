@@ -16,14 +16,11 @@ async function statusWith(cluster: object) {
   return { ...groups['chaos'], holds: undefined };
 }
 
-it.each([
-  ['has not joined the group', { leader: 'n2' }],
-  ['knows no leader', { replicas: [{ name: 'n1' }] }],
-])('a server that %s neither leads nor has a state to compare', async (_, cluster) => {
-  expect(await statusWith(cluster)).toEqual({ isLeader: false });
+it('a server that has not joined the group neither leads nor has a state to compare', async () => {
+  expect(await statusWith({ leader: 'n2' })).toEqual({ isLeader: false });
 });
 
-it.each(['n1', 'n2'])('a member whose leader is %s reports its state', async (leader) => {
+it.each(['n1', 'n2', undefined])('a member whose leader is %s reports its state', async (leader) => {
   expect(await statusWith({ leader, replicas: [{ name: 'n3' }] })).toEqual({
     isLeader: leader === 'n2',
     applied: { index: 9, digest: '4 messages, 80 bytes' },
