@@ -1,7 +1,7 @@
 // Reads from a checked run what its sweep (nemesis/sweep/README.md) has learned, and which strikes
 // its failure may go back to.
 
-import { plural } from '../base/format.ts';
+import { formatList, plural } from '../base/format.ts';
 import type { Finding, Results } from '../checker/verdict.ts';
 import { earlyEnds } from '../history/early-end.ts';
 import type { Episode, PlayedEpisode } from '../history/episode.ts';
@@ -9,7 +9,7 @@ import { episodesOf, eventsOf, isEventStart } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { routineCause } from '../nemesis/sweep/causes.ts';
 import { lessonOf, lessonOfFatalCause, mergeMemories, type SweepMemory } from '../nemesis/sweep/memory.ts';
-import { describeProgress, describeUnswept, progressOf } from '../nemesis/sweep/progress.ts';
+import { describeProgress, describeUnswept, progressOf, unsuitedCauses } from '../nemesis/sweep/progress.ts';
 import type { Selection } from '../nemesis/sweep/selection.ts';
 import { strikeNames } from '../nemesis/sweep/strikes.ts';
 import { type RunSpec, strikesOnePoint } from './spec/run-spec.ts';
@@ -126,13 +126,13 @@ export function describeSweep(spec: RunSpec, history: readonly Operation[], resu
   }
   const episodes = sweptEpisodes(spec, history);
   if (episodes[0]?.episode.sweep?.isContinued) {
-    return {
-      done: `${plural(episodes.filter(({ played }) => played.isReached).length, 'strike')} at points`,
-      gaps: [],
-    };
+    const struck = episodes.filter(({ played }) => played.isReached && !played.isCutShort);
+    return { done: `${plural(struck.length, 'strike')} at points`, gaps: [] };
   }
   const progress = progressOf(swept);
-  return { done: describeProgress(progress), gaps: describeUnswept(progress) };
+  const unsuited = unsuitedCauses(swept);
+  const unstruck = unsuited.length > 0 ? [`the points of ${formatList(unsuited)}, which no selected strike suits`] : [];
+  return { done: describeProgress(progress), gaps: [...describeUnswept(progress), ...unstruck] };
 }
 
 /**

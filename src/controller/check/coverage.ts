@@ -11,7 +11,7 @@ import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/mi
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import { type CheckerResult, type FaultRecord, type Results, toWarnings, type Warning } from '../../checker/verdict.ts';
 import { isEarlyEnd } from '../../history/early-end.ts';
-import { isRoleStep } from '../../history/episode.ts';
+import { isRoleStep, type PlayedEpisode } from '../../history/episode.ts';
 import { eventsOf, findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -182,9 +182,7 @@ function describeMissingFaults(spec: RunSpec, history: readonly Operation[], fau
   const plansStrike = spec.plannedEpisodes?.some(({ sweep }) => sweep?.strike !== undefined) ?? true;
   const owesStrike = (needsPoints(spec) && plansStrike) || played.some(({ isReached }) => isReached !== undefined);
   if (owesStrike && !played.some(({ isReached, isCutShort }) => isReached && !isCutShort)) {
-    return played.some(({ isReached }) => isReached === false)
-      ? 'the sweep struck no point, because no node reached one in time'
-      : 'the run ended before the sweep had finished a strike';
+    return describeUnstruck(spec, played);
   }
   const named = nemeses.flatMap(namedCases);
   const results = played.map(({ hardCase }) => hardCase);
@@ -204,6 +202,15 @@ function describeMissingFaults(spec: RunSpec, history: readonly Operation[], fau
   return needsStrike && !faults.some((fault) => fault.action?.reached)
     ? 'no fault was injected during an action, because no breakpoint was reached'
     : null;
+}
+
+function describeUnstruck({ episodes }: RunSpec, played: readonly PlayedEpisode[]): string {
+  if (played.some(({ isReached }) => isReached === false)) {
+    return 'the sweep struck no point, because no node reached one in time';
+  }
+  return played.length === episodes && played.every(({ isCutShort }) => !isCutShort)
+    ? 'the sweep found no point that its strikes suit'
+    : 'the run ended before the sweep had finished a strike';
 }
 
 /**

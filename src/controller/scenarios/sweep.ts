@@ -82,8 +82,10 @@ function requireSelectable(run: ScenarioRun, selection: Selection): void {
     });
   }
   const due = repertoireIn(run, selection).strikes;
+  // A crash of all nodes is about none of them, and the work of every other cause is about one.
+  const crashesRoutine = names[0] === 'crash-all' && causes[0] === routineCause;
   const suits = (name: StrikeName) =>
-    point ? name === 'crash-all' || strikes[name].suits({ ...point, cause: causes[0]! }) : due.includes(name);
+    point ? crashesRoutine || strikes[name].suits({ ...point, cause: causes[0]! }) : due.includes(name);
   const refuse = (problem: string) =>
     new UsageError('bad-option', `--sweep ${problem}`, {
       remedy: 'docs/reference/faults.md says which points there are, and which strikes suit them.',
@@ -96,6 +98,9 @@ function requireSelectable(run: ScenarioRun, selection: Selection): void {
   }
   if (point !== undefined && verbOf(point.event) === 'send' && !means.isRealTime) {
     throw refuse('cannot wait for a message in a simulation');
+  }
+  if (point?.nth === 'each' && strikes[names[0]!].weakensChecks === 'most') {
+    throw refuse(`strike=${names[0]} comes only once in a run, so give nth= a number`);
   }
   if (point?.on === 'others' && names[0] !== 'crash-all' && run.nodeCount < 2) {
     throw refuse('on=others needs a second node');

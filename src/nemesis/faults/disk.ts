@@ -177,7 +177,7 @@ function createIoFault(fault: IoFaultType, target: Impairment, cluster: Cluster)
     },
 
     heal: async (name) => {
-      const evidence = await collectEvidence(cluster, disks, fault, before);
+      const evidence = await collectEvidence(cluster, disks, { fault, isOnce }, before);
       for (const index of nodes.keys()) {
         await disks.heal(impairmentName(name, index));
       }
@@ -201,7 +201,7 @@ function createIoFault(fault: IoFaultType, target: Impairment, cluster: Cluster)
       // The disk counts a delayed sync only when the sync ends. A sync that was still waiting has
       // just been released by `heal`, so let it end, and collect the evidence again.
       await sleep(cluster.clock, 0);
-      return await collectEvidence(cluster, disks, fault, before);
+      return await collectEvidence(cluster, disks, { fault, isOnce }, before);
     },
   };
 }
@@ -216,13 +216,14 @@ function affectedCalls(fault: IoFaultType, { operations, refused }: DiskCounters
 
 /**
  * Collects evidence that the fault affected the nodes. A full or faulty disk counts as effective if
- * a node's last output mentions the error. A slow disk counts as effective if syncs took more than
+ * a node's last output mentions the error. One chosen call need only be refused, because ignoring
+ * its error is the bug that it looks for. A slow disk counts as effective if syncs took more than
  * 1.5 times as long as before.
  */
 async function collectEvidence(
   cluster: Cluster,
   disks: DiskFaults,
-  fault: IoFaultType,
+  { fault, isOnce }: Pick<Impairment, 'isOnce'> & { readonly fault: IoFaultType },
   before: ReadonlyMap<string, DiskCounters>,
 ): Promise<Evidence> {
   const results = await Promise.all(
@@ -231,7 +232,9 @@ async function collectEvidence(
       const { detail } = await cluster.observe(node);
       const output = await cluster.lastOutput(node, fault === 'slow' ? undefined : errorPatterns[fault]);
       const { isVisible, sentence } =
-        fault === 'slow' ? slowdownEffect(baseline, now) : errorEffect(fault, baseline, now, output);
+        fault === 'slow'
+          ? slowdownEffect(baseline, now)
+          : errorEffect(fault, baseline, now, isOnce ?? errorPatterns[fault].test(output));
       return {
         isVisible,
         sentence: `${node}: disk ${sentence}; process ${detail}, last output: ${shortenError(output)}`,
@@ -262,12 +265,12 @@ function slowdownEffect(baseline: DiskCounters, now: DiskCounters): DiskEffect {
   };
 }
 
-function errorEffect(fault: 'full' | 'eio', baseline: DiskCounters, now: DiskCounters, output: string): DiskEffect {
+function errorEffect(fault: 'full' | 'eio', baseline: DiskCounters, now: DiskCounters, isNoticed: boolean): DiskEffect {
   const refused = affectedCalls(fault, now) - affectedCalls(fault, baseline);
   // A call that began before the fault may still be refused.
   const calls = Math.max(refused, now.operations - baseline.operations);
   return {
-    isVisible: refused > 0 && errorPatterns[fault].test(output),
+    isVisible: refused > 0 && isNoticed,
     sentence: `refused ${refused} of ${calls} calls`,
   };
 }

@@ -46,6 +46,12 @@ export function progressOf(memory: SweepMemory): SweepProgress {
   };
 }
 
+/** The causes that have points, none of which suits a strike of this sweep. */
+export function unsuitedCauses(memory: SweepMemory): readonly string[] {
+  const suited = new Set(pairsOf(memory).map(({ point }) => point.cause));
+  return memory.causes.filter((cause) => !suited.has(cause) && ownPoints(memory, cause).length > 0);
+}
+
 function nameOf({ point: { cause, on, when, event }, strike, attempt }: Pair): string {
   const nth = attempt?.nth ?? 1;
   return selectionType.format({ causes: [cause], strikes: [strike], point: { on, when, event, nth } });

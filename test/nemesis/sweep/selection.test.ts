@@ -27,6 +27,8 @@ it.each([
   ['cause=start:strike=kill+kill-peer', 'kill-peer does not suit'],
   ['strike=kill+reset', 'reset does not suit'],
   ['strike=kill+crash-all', 'crash-all does not suit'],
+  ['cause=election:strike=crash-all:on=others:before=*', 'crash-all does not suit'],
+  ['cause=catch-up:strike=eio:nth=each:before=write *', 'only once in a run'],
   ['cause=members:strike=depose|--nemesis|pause,membership', 'does not allow'],
   ['cause=start:strike=kill:before=send *', 'in a simulation'],
   ['cause=start:strike=kill:on=others:before=sync *|--nodes|1', 'needs a second node'],

@@ -7,7 +7,7 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { commandOf } from '../../../src/controller/spec/command.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { specToRepeat } from '../../../src/controller/store/run-folder.ts';
-import { selectionOfFailure, sweptBy } from '../../../src/controller/swept.ts';
+import { describeSweep, selectionOfFailure, sweptBy } from '../../../src/controller/swept.ts';
 import { episodesOf, eventsOf } from '../../../src/history/events.ts';
 import { progressOf } from '../../../src/nemesis/sweep/progress.ts';
 import { selectionType } from '../../../src/nemesis/sweep/selection.ts';
@@ -70,6 +70,32 @@ it.each([
   const { results } = await simulateRun(spec);
   expect(results.faults.length).toBeGreaterThan(0);
   expect(results).toMatchObject({ valid: 'unknown', summary: expect.stringContaining('had finished a strike') });
+});
+
+const small = { workload: 'register', nodeCount: 3 };
+
+async function sweepRaft(selection: string, options = {}) {
+  const sweep = v.parse(selectionType.value, selectionType.parse(selection, '--sweep'));
+  const spec = specOf({ backend: 'sim', sweep, ...options }, 1);
+  return { spec, ...(await simulateRun(spec)) };
+}
+
+it('counts a refused call as an effect, even if the node logs nothing', async () => {
+  const { results } = await sweepRaft('cause=start:strike=full', small);
+  const effects = results.faults.filter(({ nemesis }) => nemesis === 'disk').map(({ effective }) => effective);
+  expect(new Set(effects)).toEqual(new Set([true]));
+});
+
+it('names a selected cause that no selected strike suits', async () => {
+  const { spec, operations, results } = await sweepRaft('cause=start+lag/600:strike=kill-peer', small);
+  expect(describeSweep(spec, operations, results)?.gaps).toContain(
+    'the points of start, which no selected strike suits',
+  );
+});
+
+it('has no verdict if its strikes suit no point', async () => {
+  const { results } = await sweepRaft('cause=election+transfer:strike=full');
+  expect(results).toMatchObject({ valid: 'unknown', summary: expect.stringContaining('no point that its strikes') });
 });
 
 it('goes on as soon as `applied` shows that the nodes have caught up', async () => {
