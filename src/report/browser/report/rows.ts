@@ -124,8 +124,12 @@ function addChoices(choice: HTMLSelectElement, entries: readonly RowView[]): voi
   const values = new Set<string>();
   for (const row of entries) {
     const cell = row.cell(choice.name);
-    for (const value of typeof cell === 'string' ? [cell] : cell) {
-      values.add(value);
+    if (typeof cell === 'string') {
+      values.add(cell);
+    } else {
+      for (const value of cell) {
+        values.add(value);
+      }
     }
   }
   values.delete('');
