@@ -356,7 +356,7 @@ describe.skipIf(chromiumPath === false)('operations and logs in a browser', { ta
     const { page } = await open('long');
     expect(await page.locator('.rows tbody tr').count()).toBeLessThan(200);
     await page.fill('#operations [name=search]', 'broadcast n3');
-    expect(await count(page, 'operations')).toMatch(/^\d,\d+ of [\d,]+ operations in this page$/);
+    expect(await count(page, 'operations')).toMatch(/^\d\d,\d{3} of 200,000 operations in this page$/);
     expect(await page.locator('.rows tbody tr').count()).toBeLessThan(200);
   });
 });
