@@ -7,7 +7,7 @@ import { abbreviate, asSentence, formatList } from '../base/format.ts';
 import { declarationOf, hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { anomalyKind } from './anomaly-kinds.ts';
-import { type Checker, checkSafely } from './compose.ts';
+import { checkSafely } from './compose.ts';
 import { groupFindings } from './findings.ts';
 import { isPlainAction } from './health/actions.ts';
 import { extractFaults } from './health/faults.ts';
@@ -33,9 +33,9 @@ import {
  * nothing. A checker that throws yields `unknown`. `machine` describes the load on the host, which
  * may explain an unknown verdict.
  */
-export function analyzeHistory(
-  history: readonly Operation[],
-  checkers: Readonly<Record<string, Checker>>,
+export function analyzeHistory<Input extends Iterable<Operation>>(
+  history: Input,
+  checkers: Readonly<Record<string, (history: Input) => CheckerResult>>,
   machine?: MachineLoad,
 ): Results {
   const results: Record<string, CheckerResult> = {};

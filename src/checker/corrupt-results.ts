@@ -1,5 +1,5 @@
 import { plural } from '../base/format.ts';
-import { clientPairs, type Operation } from '../history/operation.ts';
+import type { Request } from './health/failed-requests.ts';
 import { AnomalyCollector, type CheckerResult } from './verdict.ts';
 
 /**
@@ -10,15 +10,12 @@ export const corruptResultCode = 'corrupt-result';
 
 /**
  * Reports each operation with a corrupt result as an anomaly, even if a fault was active at the
- * time. Returns null if the history has no such operation.
+ * time. Returns null if there is no such operation.
  */
-export function checkCorruptResults(history: readonly Operation[]): CheckerResult | null {
-  if (!history.some(({ error }) => error?.code === corruptResultCode)) {
-    return null;
-  }
+export function checkCorruptResults(requests: Iterable<Request>): CheckerResult | null {
   const anomalies = new AnomalyCollector();
-  for (const { invocation, completion } of clientPairs(history)) {
-    if (completion?.error?.code === corruptResultCode) {
+  for (const { invocation, completion } of requests) {
+    if (completion.error?.code === corruptResultCode) {
       const { index, node = '', error } = completion;
       anomalies.add(corruptResultCode, index, () => ({
         sentence: `${node} returned corrupt data (${error.message}), although earlier results were well-formed.`,
@@ -28,5 +25,5 @@ export function checkCorruptResults(history: readonly Operation[]): CheckerResul
     }
   }
   const reason = `${plural(anomalies.total, 'malformed result')}; if the system may respond like that, handle it in the client`;
-  return { valid: false, reason, ...anomalies.result() };
+  return anomalies.total === 0 ? null : { valid: false, reason, ...anomalies.result() };
 }

@@ -7,7 +7,7 @@
 import { formatList, plural } from '../base/format.ts';
 import type { CheckedTraces, NodeRole } from '../history/event-values.ts';
 import { eventsOf, lastEvent } from '../history/events.ts';
-import type { Operation } from '../history/operation.ts';
+import type { History } from '../history/history.ts';
 import { anomalyKind, ruleRows } from './anomaly-kinds.ts';
 import type { Anomaly, CheckerResult } from './verdict.ts';
 
@@ -132,7 +132,7 @@ export interface RuleViolation {
 }
 
 /** Reports the invariant violations recorded in a history. */
-export function checkProtocol(history: readonly Operation[]): CheckerResult {
+export function checkProtocol(history: History): CheckerResult {
   const anomalies = eventsOf(history, 'broken-rule').map(({ index, value }) => {
     const { rule, group, nodes, sentence } = value;
     return {
@@ -192,7 +192,7 @@ function describeTraces({ nodes, incomplete, missingEvents }: CheckedTraces): st
  * Says which invariants held in the nodes' responses to status requests. Returns null if none were
  * checked.
  */
-export function describeStatusRules(history: readonly Operation[]): string | null {
+export function describeStatusRules(history: History): string | null {
   const checked = reportedRoles(history).filter(({ term, commitIndex }) => term !== null && commitIndex !== undefined);
   if (checked.length === 0) {
     return null;
@@ -210,7 +210,7 @@ export function describeStatusRules(history: readonly Operation[]): string | nul
 }
 
 /** Names the Raft invariants that were not checked, because the nodes reported too little. */
-export function uncheckedRules(history: readonly Operation[]): string[] {
+export function uncheckedRules(history: History): string[] {
   const traces = checkedTraces(history);
   const roles = reportedRoles(history).filter(({ isRaft }) => isRaft !== false);
   if (traces === undefined && roles.length > 0 && roles.every(({ term }) => term === null)) {
@@ -225,7 +225,7 @@ export function uncheckedRules(history: readonly Operation[]): string[] {
     : [`not checked in the traces: ${rules.join(', ')}; they have no ${[...events].join(', ')}`];
 }
 
-function reportedRoles(history: readonly Operation[]): NodeRole[] {
+function reportedRoles(history: History): NodeRole[] {
   return eventsOf(history, 'node-role').map(({ value }) => value);
 }
 
@@ -233,7 +233,7 @@ function reportedRoles(history: readonly Operation[]): NodeRole[] {
  * Returns the record of which nodes' traces were checked for Raft invariant violations, or
  * undefined if none were.
  */
-export function checkedTraces(history: readonly Operation[]): CheckedTraces | undefined {
+export function checkedTraces(history: History): CheckedTraces | undefined {
   return lastEvent(history, 'node-traces')?.value;
 }
 

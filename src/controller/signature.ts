@@ -32,7 +32,7 @@ import { mask, withoutData } from '../checker/mask.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import { type Anomaly, lastOutputLine, type Results } from '../checker/verdict.ts';
 import { eventsOf, isEvent, lastEvent } from '../history/events.ts';
-import type { Operation } from '../history/operation.ts';
+import { type History, nemesisOperations } from '../history/history.ts';
 import { workloads } from '../workload/workloads.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -70,12 +70,12 @@ type SignedSpec = Pick<RunSpec, 'workload'>;
  * Returns the signatures of a run, the most severe first. Only an invalid run has any, and one
  * whose cluster elected no first leader: a nightly run may know that it has done so before.
  */
-export function signaturesOf(spec: SignedSpec, results: Results, history: readonly Operation[]): Signature[] {
+export function signaturesOf(spec: SignedSpec, results: Results, history: History): Signature[] {
   const failures = results.valid === 'unknown' ? startupFailures(history) : failuresOf(spec, results, history);
   return failures.map(({ signature }) => signature);
 }
 
-function startupFailures(history: readonly Operation[]): Failure[] {
+function startupFailures(history: History): Failure[] {
   return waitsOf('startup', history)
     .filter(({ value }) => value.excuse === undefined && firstExternalKill(history) === undefined)
     .flatMap((wait) => wait.value.gaps.map((gap) => toAnomaly(gap, wait, history)))
@@ -83,7 +83,7 @@ function startupFailures(history: readonly Operation[]): Failure[] {
 }
 
 /** Returns the signatures of a run together with their anomalies. */
-export function failuresOf(spec: SignedSpec, results: Results, history: readonly Operation[]): Failure[] {
+export function failuresOf(spec: SignedSpec, results: Results, history: History): Failure[] {
   if (results.valid !== false) {
     return [];
   }
@@ -96,7 +96,7 @@ export function failuresOf(spec: SignedSpec, results: Results, history: readonly
  * Returns a signature for each programming error that a node has logged and survived. A run of any
  * verdict may have some. With `failOnLoggedErrors`, they are among its `signaturesOf` instead.
  */
-export function loggedErrorsOf(results: Results, history: readonly Operation[]): Signature[] {
+export function loggedErrorsOf(results: Results, history: History): Signature[] {
   const matches = lastEvent(history, 'node-logs')?.value.loggedErrors ?? [];
   const lines = matches.map((match) => ({ ...toLogAnomaly(match), sentence: describeLoggedError(match) }));
   return unreported(lines, { results, history }).map((line) => logFailure(line).signature);
@@ -122,7 +122,7 @@ export function mergeAlike(alike: readonly Signature[]): Signature {
 
 interface CheckedHistory {
   readonly results: Results;
-  readonly history: readonly Operation[];
+  readonly history: History;
 }
 
 interface InvalidRun extends CheckedHistory {
@@ -281,12 +281,12 @@ function needsPowerCut(losses: readonly Anomaly[], run: InvalidRun): boolean {
   const { results, history } = run;
   const cuts = [
     ...results.faults.filter(({ discarded = {} }) => Object.values(discarded).some(({ length }) => length > 0)),
-    ...history
+    ...nemesisOperations(history)
       .filter((operation) => isEvent(operation, 'final-power-cut'))
       .map(({ time = 0 }) => ({ startTime: time, endTime: time })),
   ];
   return losses.every((loss) => {
-    const writtenNs = history[Math.min(...loss.operations)]?.time ?? 0;
+    const writtenNs = history.at(Math.min(...loss.operations))?.time ?? 0;
     return cuts.some(({ startTime, endTime = writtenNs }) => writtenNs <= endTime && startTime <= provenNs(loss, run));
   });
 }

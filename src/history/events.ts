@@ -12,6 +12,7 @@
 import * as v from 'valibot';
 import { begunEpisode, type Episode, playedEpisode } from './episode.ts';
 import * as values from './event-values.ts';
+import { type History, nemesisOperations } from './history.ts';
 import type { NewOperation, Operation, RecordOperation } from './operation.ts';
 import { convergenceOutcome, settlement } from './settlement.ts';
 
@@ -168,21 +169,23 @@ export function isEventEnd<Name extends EventName>(
 }
 
 /** Returns the completed events of one name, in history order. Malformed ones are skipped. */
-export function eventsOf<Name extends EventName>(history: readonly Operation[], name: Name): HarnessEvent<Name>[] {
-  return history.filter((operation) => isEventEnd(operation, name));
+export function eventsOf<Name extends EventName>(history: History, name: Name): HarnessEvent<Name>[] {
+  return nemesisOperations(history).filter((operation) => isEventEnd(operation, name));
+}
+
+/** Returns the first operation of the event `name`, which may not have ended. */
+export function firstEvent(history: History, name: EventName): Operation | undefined {
+  return nemesisOperations(history).find((operation) => isEvent(operation, name));
 }
 
 /** Returns the last of `eventsOf`, if there is one. */
-export function lastEvent<Name extends EventName>(
-  history: readonly Operation[],
-  name: Name,
-): HarnessEvent<Name> | undefined {
-  return history.findLast((operation) => isEventEnd(operation, name));
+export function lastEvent<Name extends EventName>(history: History, name: Name): HarnessEvent<Name> | undefined {
+  return nemesisOperations(history).findLast((operation) => isEventEnd(operation, name));
 }
 
 /** Returns the episodes that have begun, each with the operation that marks its beginning. */
-export function episodesOf(history: readonly Operation[]): (Operation & { readonly episode: Episode })[] {
-  return history.flatMap((operation) =>
+export function episodesOf(history: History): (Operation & { readonly episode: Episode })[] {
+  return nemesisOperations(history).flatMap((operation) =>
     isEventStart(operation, 'episode') && v.is(begunEpisode, operation.value)
       ? { ...operation, episode: operation.value.episode }
       : [],
@@ -190,7 +193,7 @@ export function episodesOf(history: readonly Operation[]): (Operation & { readon
 }
 
 /** Returns the `settle` events of one condition, such as `nodes-serve`, in history order. */
-export function waitsFor(history: readonly Operation[], condition: string): HarnessEvent<'settle'>[] {
+export function waitsFor(history: History, condition: string): HarnessEvent<'settle'>[] {
   return eventsOf(history, 'settle').filter(({ value }) => value.condition === condition);
 }
 
@@ -198,10 +201,10 @@ export function waitsFor(history: readonly Operation[], condition: string): Harn
  * Finds an event whose value has the wrong type, which `eventsOf` would silently skip. A run with
  * such an event must not be declared valid, because the event may have recorded a crash.
  */
-export function findMalformedEvent(history: readonly Operation[]): Operation | undefined {
-  return history.find(({ process, type, f, value }) => {
-    return process === 'nemesis' && type === 'info' && isEventName(f) && !v.is(eventSchemas[f], value);
-  });
+export function findMalformedEvent(history: History): Operation | undefined {
+  return nemesisOperations(history).find(
+    ({ type, f, value }) => type === 'info' && isEventName(f) && !v.is(eventSchemas[f], value),
+  );
 }
 
 export function isEventName(f: string): f is EventName {

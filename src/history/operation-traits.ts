@@ -4,6 +4,7 @@
 // neither guesses from an operation's name.
 
 import { type EventValue, isEventEnd } from './events.ts';
+import type { History } from './history.ts';
 import { isPredicateRead, isRead } from './micro-ops.ts';
 import type { Operation } from './operation.ts';
 
@@ -144,8 +145,8 @@ export const importedTraits = new TraitTable({
  * Returns the traits that a history declares in its first event, or else `importedTraits`. Pass the
  * whole history, not a slice.
  */
-export function traitsOf(history: readonly Operation[]): TraitTable {
-  const event = history.find((operation) => isEventEnd(operation, 'operation-traits'));
+export function traitsOf(history: History): TraitTable {
+  const event = Iterator.from(history).find((operation) => isEventEnd(operation, 'operation-traits'));
   return event === undefined ? importedTraits : TraitTable.fromEventValue(event.value);
 }
 

@@ -151,7 +151,7 @@ export interface Pair {
  * The nemesis may have several, distinguished by `f` or by the `fault` field in their values. An
  * `info` with no invocation only records that something happened, and is left out.
  */
-export function pairOperations(history: readonly Operation[]): Pair[] {
+export function pairOperations(history: Iterable<Operation>): Pair[] {
   const pairs: { readonly invocation: Operation; completion: Operation | null }[] = [];
   /** Each process's most recent pair. A pair is pending until it has a completion. */
   const last = new Map<number | string, (typeof pairs)[number]>();
@@ -176,7 +176,7 @@ export function pairOperations(history: readonly Operation[]): Pair[] {
 }
 
 /** The client calls, in invocation order. */
-export function clientPairs(history: readonly Operation[]): Pair[] {
+export function clientPairs(history: Iterable<Operation>): Pair[] {
   return pairOperations(history).filter(({ invocation }) => invocation.process !== 'nemesis');
 }
 

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
+import { tileRun } from '../../bench/report/tile-run.mjs';
 import { check } from '../../src/api/index.ts';
 import { run, withDirectory, writeFiles } from './command-line.ts';
 
@@ -24,6 +25,15 @@ it('a long history is valid in a small heap, and unknown in one that is too smal
     expect(result).toMatchObject({ status: 2, valid: 'unknown', error: { code: 'out-of-memory' } });
   });
 });
+
+it('a run is checked in a heap that its operations do not fit into', { tags: 'slow' }, () =>
+  withDirectory(async (directory) => {
+    await run([...'run --backend sim --nemesis partition --seed 1 --time-limit 10 --runs-dir'.split(' '), directory]);
+    tileRun(join(directory, 'latest'), join(directory, 'long'), 3600);
+    const { status, stdout } = await run(['check', 'long'], { NODE_OPTIONS: heapOf(128) }, directory);
+    expect(status, stdout).toBe(0);
+  }),
+);
 
 it('a small compressed file that does not fit into the heap is unknown too', () =>
   withDirectory(async (directory) => {

@@ -5,8 +5,9 @@ import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { loadWorkload } from '../../controller/spec/user-module.ts';
-import { readRunHistory, readTestRecord, runFiles, writeResults } from '../../controller/store/run-folder.ts';
+import { readTestRecord, runFiles, streamRunHistory, writeResults } from '../../controller/store/run-folder.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from '../../controller/store/stored-logs.ts';
+import { packHistory } from '../../history/packed.ts';
 import { renderRunReport } from '../../report/write-report.ts';
 import { type CheckValues, checkerOptions, checkRequestOf } from './options.ts';
 
@@ -26,7 +27,7 @@ export async function checkFolder(
     values.workload === undefined ? undefined : await loadWorkload({ workload: values.workload, options: {} });
   const request = checkRequestOf(values);
   const test = readTestRecord(folder);
-  const { operations, warnings: fileWarnings, format, cut } = readRunHistory(folder);
+  const { operations, warnings: fileWarnings, format, cut } = streamRunHistory(folder, packHistory);
   for (const warning of fileWarnings) {
     warn(warning);
   }
@@ -50,5 +51,9 @@ export async function checkFolder(
       warn(`the verdict was not stored: ${asChaosError(error, folder).message}`);
     }
   }
-  return { results, fileWarnings, renderPage: () => renderRunReport(folder, { test, results, operations }, null) };
+  return {
+    results,
+    fileWarnings,
+    renderPage: () => renderRunReport(folder, { test, results, operations: [...operations] }, null),
+  };
 }

@@ -3,7 +3,7 @@ import type { IntervalIndex } from '../../base/interval-index.ts';
 import { distinctBy } from '../../base/multimap.ts';
 import type { ExitCause, NodeCrashValue } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import { mask } from '../mask.ts';
 import { type Anomaly, type CheckerResult, type FaultRecord, lastOutputLine, type Results } from '../verdict.ts';
 import { indexFaults, noticedFaults } from './excuses.ts';
@@ -49,7 +49,7 @@ function externalCauseOf({ cause = 'itself' }: NodeCrashValue): string | null {
  * supervisor. If the node was killed from outside, by a person or because the machine ran out of
  * memory, the verdict is `unknown`.
  */
-export function checkCrashes(history: readonly Operation[], origins?: CrashOrigins): CheckerResult {
+export function checkCrashes(history: History, origins?: CrashOrigins): CheckerResult {
   const crashes = eventsOf(history, 'node-crash');
   const anomalies = crashAnomalies(crashes, origins);
   if (anomalies.length > 0) {
@@ -118,7 +118,7 @@ function describeDoubt({ time = 0, value }: Crash, faults: IntervalIndex<FaultRe
   return restart === undefined && externalCause !== null ? `${node} was killed externally: ${externalCause}` : null;
 }
 
-export function firstExternalKill(history: readonly Operation[]): Crash | undefined {
+export function firstExternalKill(history: History): Crash | undefined {
   return eventsOf(history, 'node-crash').find(({ value }) => externalCauseOf(value) !== null);
 }
 
@@ -128,7 +128,7 @@ export function firstExternalKill(history: readonly Operation[]): Crash | undefi
  * the node may have been unavailable well before its recorded exit, for example during the grace
  * period of a Kubernetes eviction.
  */
-export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
+export function unlessKilledExternally(result: CheckerResult, history: History): CheckerResult {
   const killed = firstExternalKill(history);
   if (result.valid !== false || killed === undefined) {
     return result;
@@ -148,7 +148,7 @@ const probeDelayNs = 60e9;
  * Returns a warning if a supervisor restarted crashed nodes, or else an empty list. Such crashes do
  * not invalidate a run, but may be bugs.
  */
-export function restartWarnings(history: readonly Operation[]): readonly string[] {
+export function restartWarnings(history: History): readonly string[] {
   const crashes = eventsOf(history, 'node-crash').filter(({ value }) => value.restart !== undefined);
   const last = crashes.at(-1);
   if (last === undefined) {

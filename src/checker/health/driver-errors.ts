@@ -1,6 +1,6 @@
 import { plural } from '../../base/format.ts';
 import { eventsOf } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { CheckerResult } from '../verdict.ts';
 
 /**
@@ -8,7 +8,7 @@ import type { CheckerResult } from '../verdict.ts';
  * during faults, so these errors are not anomalies, but they are still worth reporting. Nothing
  * about them is checked, so the result gets no tick.
  */
-export function checkDriverErrors(history: readonly Operation[]): CheckerResult | null {
+export function checkDriverErrors(history: History): CheckerResult | null {
   const errors = eventsOf(history, 'driver-error');
   if (errors.length === 0) {
     return null;

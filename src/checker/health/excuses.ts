@@ -6,7 +6,7 @@
 
 import { IntervalIndex } from '../../base/interval-index.ts';
 import { type FaultDeclaration, hasOnly, nodesWith } from '../../history/fault-events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { isPlainAction } from './actions.ts';
 import { extractFaults } from './faults.ts';
@@ -85,12 +85,12 @@ export function indexFaults(faults: readonly FaultRecord[]): IntervalIndex<Fault
  * Returns all faults except those that provably affected nothing. `number` counts all faults from
  * 1, as reports do when they name them F1, F2 and so on.
  */
-export function noticedFaults(history: readonly Operation[]): (FaultRecord & { readonly number: number })[] {
+export function noticedFaults(history: History): (FaultRecord & { readonly number: number })[] {
   return extractFaults(history).flatMap((fault, index) => (fault.unnoticed ? [] : { ...fault, number: index + 1 }));
 }
 
 /** Returns the faults of a history that excuse anything. */
-export function excusingFaults(history: readonly Operation[]) {
+export function excusingFaults(history: History) {
   const faults = noticedFaults(history);
   const all = indexFaults(faults);
   return faults.filter((fault) => {

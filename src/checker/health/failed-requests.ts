@@ -4,6 +4,7 @@
 import { shortenError } from '../../base/error-text.ts';
 import { formatCount, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
+import type { History } from '../../history/history.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
 import { PendingInvocations } from '../pending-invocations.ts';
@@ -77,7 +78,7 @@ export interface FailedRequest extends Request {
  * Yields the completed operations, in the order of their completion. A long run has millions, so
  * filter them before you collect them.
  */
-export function* requestsOf(history: readonly Operation[]): Generator<Request, undefined> {
+export function* requestsOf(history: History): Generator<Request, undefined> {
   const traits = traitsOf(history);
   const pending = new PendingInvocations<Operation>();
   for (const operation of history) {
@@ -99,13 +100,14 @@ export function* requestsOf(history: readonly Operation[]): Generator<Request, u
   }
 }
 
+/** Yields the requests that ended in an error. Like `requestsOf`, it keeps none of them. */
 export function failedRequests(
   requests: Iterable<Request>,
   serverErrors: ServerErrors | undefined,
   redact: (text: string) => string,
-): FailedRequest[] {
+): IteratorObject<FailedRequest, undefined> {
   const matchers = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, responseMatcher(errors)]));
-  const failures = Iterator.from(requests).flatMap((request): FailedRequest[] => {
+  return Iterator.from(requests).flatMap((request): FailedRequest[] => {
     const { error } = request.completion;
     if (isServed(request.outcome) || error === undefined) {
       return [];
@@ -124,7 +126,6 @@ export function failedRequests(
       { ...request, kind, message, redactedMessage: redact(message), status, sqlState: database?.sqlState, source },
     ];
   });
-  return failures.toArray();
 }
 
 /** Appends an error to a message, unless the message quotes it already. */
@@ -205,12 +206,12 @@ export function isTimeoutExpected(f: string, patterns: readonly Pick<RegExp, 'so
  * of the final restart in the history, or -1 if there was none.
  */
 export function groupErrors(
-  failures: readonly FailedRequest[],
+  failures: Iterable<FailedRequest>,
   restartIndex: number,
   isExplained = (_: Request) => true,
 ): ErrorGroup[] {
   return mergeErrors(
-    failures.map((failure) => {
+    Iterator.from(failures).map((failure) => {
       const { status, source, completion } = failure;
       const message = messagePattern(failure);
       const example = shortMessage(failure);
@@ -231,7 +232,7 @@ export function groupErrors(
 /**
  * Adds up the counts of equal errors. The other fields come from the first of the merged groups.
  */
-export function mergeErrors<Group extends ErrorGroup>(groups: readonly Group[]): Group[] {
+export function mergeErrors<Group extends ErrorGroup>(groups: Iterable<Group>): Group[] {
   const merged = new Map<string, Group>();
   for (const group of groups) {
     const key = describeError(group);

@@ -4,9 +4,9 @@
 import { formatList } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
-import { eventsOf, lastEvent } from '../../history/events.ts';
+import { eventsOf, firstEvent, lastEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
-import type { Operation } from '../../history/operation.ts';
+import { findLastOperation, type History } from '../../history/history.ts';
 import { type FaultRecord, toWarnings, type Warning } from '../verdict.ts';
 import { actionWarnings } from './actions.ts';
 import { finalRestartIndex } from './final-restart.ts';
@@ -38,7 +38,7 @@ export function describeRole({ role, group, term, commitIndex }: NodeRole): stri
 }
 
 /** Returns the network connections that the nodes were seen to open. */
-export function recordedConnections(history: readonly Operation[]): readonly NodeConnection[] {
+export function recordedConnections(history: History): readonly NodeConnection[] {
   return lastEvent(history, 'connections')?.value ?? [];
 }
 
@@ -52,7 +52,7 @@ export function coverageWarnings(
   nemeses: readonly string[],
   nodes: readonly string[],
   faults: readonly FaultRecord[],
-  history: readonly Operation[],
+  history: History,
   kinds: readonly { readonly name: string; readonly participle?: string }[],
 ): Warning[] {
   const ledGroups = findLedGroups(history, faults);
@@ -102,7 +102,7 @@ function missedTargets(
 type LedGroups = ReadonlyMap<string | undefined, readonly Leadership[]>;
 
 /** A group has no leaderships if only a nemesis has seen its leader. */
-function findLedGroups(history: readonly Operation[], faults: readonly FaultRecord[]): LedGroups {
+function findLedGroups(history: History, faults: readonly FaultRecord[]): LedGroups {
   const noted = faults.filter(({ leader }) => typeof leader === 'string').map(({ group }) => [group, []] as const);
   const reported = [...rolesByGroup(history)].map(([group, reports]) => [group, leadershipsIn(reports)] as const);
   return new Map<string | undefined, readonly Leadership[]>([
@@ -126,7 +126,7 @@ function hitsLeader(faults: readonly FaultRecord[], group: string | undefined, l
   );
 }
 
-function uncuttableLinks(history: readonly Operation[]): string[] {
+function uncuttableLinks(history: History): string[] {
   const outside = recordedConnections(history).filter(({ isOutside }) => isOutside);
   return [...Map.groupBy(outside, ({ to, port }) => `${to}:${port}`)].map(([to, links]) => {
     const nodes = formatList([...new Set(links.map(({ from }) => from))].sort());
@@ -142,7 +142,7 @@ export const snapshotSubjects = { unseen: 'snapshots', untaken: 'snapshot', unin
  * to reach it. Most apply only if the harness polled the nodes' roles. `finalRestart` is the value
  * of `--final-restart`, where `all` asks to restart all nodes at the end of the run.
  */
-export function notTried(history: readonly Operation[], finalRestart = 'none'): { subject: string; line: string }[] {
+export function notTried(history: History, finalRestart = 'none'): { subject: string; line: string }[] {
   const serving = servingRoles(history);
   const isPolled = serving.length > 0;
   const isReplicated = serving.some(hasReplicas);
@@ -156,7 +156,8 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
   const beforeRestart = restartIndex < 0 ? history : history.slice(0, restartIndex);
   const unchanged = unchangedGroups(beforeRestart);
   const named = unchanged.filter((group) => group !== undefined);
-  const lastDequeue = beforeRestart.findLast(({ type, f }) => type === 'ok' && f === 'dequeue');
+  const afterFaults = beforeRestart.slice(firstEvent(history, 'recovery')?.index ?? 0);
+  const lastDequeue = findLastOperation(afterFaults, ({ type, f }) => type === 'ok' && f === 'dequeue');
   const unwatched = unwatchedGroups(history);
 
   const gaps = [
@@ -211,7 +212,7 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
 }
 
 /** The groups of several machines in which no other node took over, except leaderless shards. */
-function unchangedGroups(history: readonly Operation[]): (string | undefined)[] {
+function unchangedGroups(history: History): (string | undefined)[] {
   return [...rolesByGroup(history)].flatMap(([group, reports]) => {
     const leaderships = leadershipsIn(reports);
     const canChange = hasReplicas(reports) && (group === undefined || leaderships.length > 0);

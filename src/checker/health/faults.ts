@@ -1,6 +1,7 @@
 import { formatList } from '../../base/format.ts';
 import { declarationOf, evidenceOf, type FaultDeclaration, faultEventOf } from '../../history/fault-events.ts';
-import { indicesOf, type Operation, type Pair, pairOperations } from '../../history/operation.ts';
+import { type History, nemesisOperations } from '../../history/history.ts';
+import { indicesOf, type Pair, pairOperations } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
 import { groupSuffix } from './roles.ts';
@@ -17,8 +18,8 @@ import { groupSuffix } from './roles.ts';
  * If no nemesis operation has the type `invoke`, the history is assumed to come from Jepsen, and is
  * read by Jepsen's conventions.
  */
-export function extractFaults(history: readonly Operation[]): FaultRecord[] {
-  const operations = history.filter(({ process }) => process === 'nemesis');
+export function extractFaults(history: History): FaultRecord[] {
+  const operations = nemesisOperations(history);
   if (operations.every(({ type }) => type !== 'invoke')) {
     return extractJepsenFaults(operations);
   }

@@ -1,21 +1,21 @@
 // A run reads its final state several times: after the faults, after the closing phase, and
 // after a restart of all nodes. The system's guarantees must hold each time.
 
-import { isEvent, isEventStart } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
-import type { Checker } from '../compose.ts';
+import { firstEvent, isEventStart } from '../../history/events.ts';
+import { type History, nemesisOperations } from '../../history/history.ts';
 import type { CheckerResult, Validity } from '../verdict.ts';
+import type { RunCheck } from './recorded-run.ts';
 
 /** The harness events that directly follow the reads of a final state. */
 const eventsAfterReads = ['closing', 'closing-actions', 'final-restart'] as const;
 
-export function hasFinalPowerCut(history: readonly Operation[]): boolean {
-  return history.some((operation) => isEvent(operation, 'final-power-cut'));
+export function hasFinalPowerCut(history: History): boolean {
+  return firstEvent(history, 'final-power-cut') !== undefined;
 }
 
 /** The position of the final restart in a history, or -1. */
-export function finalRestartIndex(history: readonly Operation[]): number {
-  return history.findIndex((operation) => isEvent(operation, 'final-restart'));
+export function finalRestartIndex(history: History): number {
+  return firstEvent(history, 'final-restart')?.index ?? -1;
 }
 
 /**
@@ -26,15 +26,15 @@ export function finalRestartIndex(history: readonly Operation[]): number {
  * `isPrefixClosed` says that this checker accepts every prefix of a history that it accepts. The
  * prefixes are then checked only if the whole history is invalid.
  */
-export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Checker {
+export function atEachFinalState(checker: RunCheck, isPrefixClosed: boolean): RunCheck {
   return (history) => {
     const whole = checker(history);
     if (isPrefixClosed && whole.valid !== false) {
       return whole;
     }
 
-    const ends = history.flatMap((operation, index) =>
-      eventsAfterReads.some((name) => isEventStart(operation, name)) ? [index] : [],
+    const ends = nemesisOperations(history).flatMap((operation) =>
+      eventsAfterReads.some((name) => isEventStart(operation, name)) ? [operation.index] : [],
     );
     const earlier = ends.map((index) => checker(history.slice(0, index)));
     const firstThatIs = (verdict: Validity) => [...earlier, whole].find(({ valid }) => valid === verdict);

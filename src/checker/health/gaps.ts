@@ -3,7 +3,7 @@
 
 import { formatElapsed } from '../../base/format.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
 import type { FailingOperation, Gap } from '../../history/settlement.ts';
 import { mask } from '../mask.ts';
@@ -21,7 +21,7 @@ import { finalRestartIndex } from './final-restart.ts';
 export const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 /** `event` is the `settle` event that has the gap. */
-export function toAnomaly(gap: Gap, event: HarnessEvent<'settle'>, history: readonly Operation[]): Anomaly {
+export function toAnomaly(gap: Gap, event: HarnessEvent<'settle'>, history: History): Anomaly {
   const { kind = 'no-recovery', nodes, details, failing, silentMs } = gap;
   const sentences = [gap.sentence];
   const operations = [event.index];
@@ -48,7 +48,7 @@ export function toAnomaly(gap: Gap, event: HarnessEvent<'settle'>, history: read
 function lastCrash(
   { nodes = [] }: Gap,
   { index, value: { condition, evidence } }: HarnessEvent<'settle'>,
-  history: readonly Operation[],
+  history: History,
 ): string | undefined {
   if (condition !== 'nodes-serve' || evidence !== 'certain') {
     return undefined;
@@ -68,7 +68,7 @@ const selfExplainingCodes = ['timeout', 'connection-lost', 'connection-refused',
 function commonestError(
   { nodes = [], failing }: Gap,
   { index, time = 0, value }: HarnessEvent<'settle'>,
-  history: readonly Operation[],
+  history: History,
 ): string | undefined {
   const failed = requestsOf(history.slice(0, index))
     .filter(({ outcome, beginNs }) => !isServed(outcome) && beginNs >= time - value.durationNs)
@@ -91,7 +91,7 @@ function commonestError(
  * is over ten times the average distance between failures. For example, if one call in 4 fails, it
  * stops after more than 40 successes in a row.
  */
-function lastFailures({ node, f, key, code, failed, attempted }: FailingOperation, history: readonly Operation[]) {
+function lastFailures({ node, f, key, code, failed, attempted }: FailingOperation, history: History) {
   const traits = traitsOf(history);
   const calls = requestsOf(history)
     .filter(({ invocation }) => invocation.node === node && invocation.f === f)
@@ -115,7 +115,7 @@ function lastFailures({ node, f, key, code, failed, attempted }: FailingOperatio
 }
 
 /** Says when the failures began, and which fault was the last to start before that. */
-function describeOnset(first: Request | undefined, history: readonly Operation[]): string[] {
+function describeOnset(first: Request | undefined, history: History): string[] {
   // Say nothing if the run has reached its final restart of all nodes. The failures are then
   // attributed to that restart, not to a fault.
   if (first === undefined || finalRestartIndex(history) >= 0) {

@@ -19,7 +19,7 @@ import { formatList } from '../../base/format.ts';
 import { distinctBy } from '../../base/multimap.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { SettleCheck } from '../../history/settlement.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
 import type { CheckerResult, Results } from '../verdict.ts';
@@ -59,12 +59,12 @@ const requiredConditions: Partial<Record<SettleCheck, { readonly name: string; r
 const causes = ['nodes-serve', 'leaders', 'groups-serve', 'action', 'commit-indexes', 'replacement'];
 
 /** Returns the waits that belong to a check, in history order. */
-export function waitsOf(check: SettleCheck, history: readonly Operation[]): Wait[] {
+export function waitsOf(check: SettleCheck, history: History): Wait[] {
   return eventsOf(history, 'settle').filter(({ value }) => value.check === check);
 }
 
 /** Gives the verdict of one check. `machine` tells when the host of the test was overloaded. */
-export function checkSettled(check: SettleCheck, history: readonly Operation[], machine?: MachineLoad): CheckerResult {
+export function checkSettled(check: SettleCheck, history: History, machine?: MachineLoad): CheckerResult {
   const waits = waitsOf(check, history);
   const required = requiredConditions[check];
   const sinceRestart = waitsOf(check, history.slice(finalRestartIndex(history) + 1));
@@ -93,7 +93,7 @@ export function checkSettled(check: SettleCheck, history: readonly Operation[], 
   return doubt === undefined ? describeSuccess(waits) : { valid: 'unknown', reason: doubt, anomalies: [], stats };
 }
 
-function judgeUnmet(wait: Wait, history: readonly Operation[], machine: MachineLoad | undefined): CheckerResult {
+function judgeUnmet(wait: Wait, history: History, machine: MachineLoad | undefined): CheckerResult {
   const { condition, outcome, gaps, summary, doubt, excuse = 'overloaded' } = wait.value;
   const failure = summary ?? `the condition ${condition} did not hold`;
   if (outcome === 'stuck' && !(machine !== undefined && mayBeStall(wait, history, machine))) {
@@ -105,7 +105,7 @@ function judgeUnmet(wait: Wait, history: readonly Operation[], machine: MachineL
 }
 
 /** Whether a stall of the host may explain the gaps. See `evidence` in `history/settlement.ts`. */
-function mayBeStall({ index, time = 0, value }: Wait, history: readonly Operation[], machine: MachineLoad): boolean {
+function mayBeStall({ index, time = 0, value }: Wait, history: History, machine: MachineLoad): boolean {
   const { evidence = 'timeout', durationNs, timeoutMs } = value;
   const stalledNs = machine.stalledNs(time - durationNs, time);
   switch (evidence) {
@@ -170,6 +170,6 @@ export function recoveredAfterMs({ recovery }: Results['checkers']): number | nu
   return times.length === 0 ? null : Math.max(...times);
 }
 
-export function settleWarnings(history: readonly Operation[]): Caveat[] {
+export function settleWarnings(history: History): Caveat[] {
   return withoutRepetitions(eventsOf(history, 'settle')).flatMap(({ value }) => value.warnings ?? []);
 }

@@ -2,7 +2,8 @@ import { formatList } from '../../base/format.ts';
 import type { IntervalIndex } from '../../base/interval-index.ts';
 import type { MachineLoadValue } from '../../history/event-values.ts';
 import { isEvent, isEventEnd } from '../../history/events.ts';
-import { type Operation, pairOperations } from '../../history/operation.ts';
+import { type History, nemesisOperations } from '../../history/history.ts';
+import { pairOperations } from '../../history/operation.ts';
 import { grace, type Period } from './excuses.ts';
 import { indexPeriods } from './timeline.ts';
 
@@ -49,9 +50,11 @@ export class MachineLoad {
   readonly #byTime: IntervalIndex<OverloadInterval>;
 
   /** Reads the `machine-load` operations from a history and ignores all others. */
-  constructor(operations: Iterable<Operation>, tolerance: DelayTolerance) {
+  constructor(history: History, tolerance: DelayTolerance) {
     this.#tolerance = tolerance;
-    const measured = pairOperations([...operations].filter((operation) => isEvent(operation, 'machine-load')));
+    const measured = pairOperations(
+      nemesisOperations(history).filter((operation) => isEvent(operation, 'machine-load')),
+    );
     this.#busy = measured.flatMap(({ invocation, completion }) => {
       if (completion === null || !isEventEnd(completion, 'machine-load')) {
         return [];

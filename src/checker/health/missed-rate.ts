@@ -1,10 +1,11 @@
+import { binarySearch } from '../../base/binary-search.ts';
 import { formatCount } from '../../base/format.ts';
 import { episodesOf, eventsOf } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
 import type { Period } from './excuses.ts';
 import type { MachineLoad } from './machine.ts';
-import { between, healthyWindows, loadPauses, timeUnderLoad, withoutPeriods } from './timeline.ts';
+import { healthyWindows, loadPauses, timeUnderLoad, withoutPeriods } from './timeline.ts';
 
 /**
  * The rate is measured only over periods in which at least this many operations are expected.
@@ -18,17 +19,17 @@ const minExpectedOperations = 50;
 const maxOverloadedShare = 0.1;
 
 /** Returns a warning if clients started less than half of `rate` operations per second. */
-export function missedRateWarnings(
-  history: readonly Operation[],
-  rate: number,
-  machine: MachineLoad,
-): readonly string[] {
-  const starts = history.filter(({ type, process }) => type === 'invoke' && process !== 'nemesis');
+export function missedRateWarnings(history: History, rate: number, machine: MachineLoad): readonly string[] {
+  const startsNs = Iterator.from(history)
+    .filter(({ type, process }) => type === 'invoke' && process !== 'nemesis')
+    .map(({ time = 0 }) => time)
+    .toArray();
+  const startsBefore = (timeNs: number) => binarySearch(0, startsNs.length, (i) => startsNs[i]! >= timeNs);
   const restricted = [...loadPauses(history), ...hardCasePeriods(history)];
   const rateIn = (whole: readonly Period[]): number | null => {
     const periods = withoutPeriods(whole, restricted);
     const seconds = totalNs(periods) / 1e9;
-    const count = periods.reduce((sum, { beginNs, endNs }) => sum + between(starts, beginNs, endNs - 1).length, 0);
+    const count = periods.reduce((sum, { beginNs, endNs }) => sum + startsBefore(endNs) - startsBefore(beginNs), 0);
     return seconds * rate < minExpectedOperations ? null : count / seconds;
   };
 
@@ -59,12 +60,14 @@ function totalNs(periods: readonly Period[]): number {
 }
 
 /** Returns the gaps between served requests in which some request ended without being served. */
-function failingPeriods(history: readonly Operation[]): Period[] {
+function failingPeriods(history: History): Period[] {
   const traits = traitsOf(history);
   const periods: Period[] = [];
   let beginNs = 0;
   let hasFailed = false;
-  for (const operation of history.filter(({ type, process }) => type !== 'invoke' && process !== 'nemesis')) {
+  for (const operation of Iterator.from(history).filter(
+    ({ type, process }) => type !== 'invoke' && process !== 'nemesis',
+  )) {
     const { time = 0 } = operation;
     if (!isServed(traits.outcomeOf(operation))) {
       hasFailed = true;
@@ -83,7 +86,7 @@ function failingPeriods(history: readonly Operation[]): Period[] {
  * Returns the periods in which hard cases (aimed sequences of faults) ran. They do not count
  * towards the rate, because a case restricts what clients may send.
  */
-function hardCasePeriods(history: readonly Operation[]): Period[] {
+function hardCasePeriods(history: History): Period[] {
   const ends = eventsOf(history, 'episode');
   return episodesOf(history).flatMap(({ time = 0, episode }, index) =>
     episode.steps.some(({ kind }) => kind === 'hard-case')

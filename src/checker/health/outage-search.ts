@@ -11,8 +11,8 @@
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { nodesWith } from '../../history/fault-events.ts';
-import type { Operation } from '../../history/operation.ts';
-import { type CallOutcome, isServed } from '../../history/operation-traits.ts';
+import { isServed } from '../../history/operation-traits.ts';
+import type { Attempt } from './attempts.ts';
 import type { Period } from './excuses.ts';
 import { electionsPerFailover, minFailures } from './liveness.ts';
 import type { MachineLoad } from './machine.ts';
@@ -20,36 +20,6 @@ import { type HealthyWindow, indexPeriods, withoutPeriods } from './timeline.ts'
 
 /** A night has about a million chances for a run of failures. */
 const maxChance = 1e-6;
-
-/**
- * A client operation that counts as evidence for or against progress. Operations that a node can
- * serve without contacting other nodes do not count.
- */
-export interface Attempt {
-  readonly invocation: Operation;
-  readonly isWrite: boolean;
-  /** See `OperationTraits.mayBlock`. */
-  readonly mayBlock: boolean;
-  /** The distinct keys that it names. */
-  readonly keys: readonly string[];
-  /** The groups that held those keys when it began. Empty if it may need any group. */
-  readonly groups: readonly string[];
-  readonly beginNs: number;
-  /** The completion time, or Infinity if the operation never completed. */
-  readonly endNs: number;
-  /**
-   * `declined` is a normal refusal, such as a failed compare-and-set. `failed` covers other errors
-   * and timeouts, and `unsent` means that the harness could not send the operation.
-   */
-  readonly outcome: CallOutcome;
-  readonly error: Operation['error'];
-  /**
-   * The last node that the client contacted, if the operation completed with `info`. A healthy node
-   * may have redirected the client to a faulted one, and a timeout there is no evidence that
-   * the whole cluster is out.
-   */
-  readonly hungAt: string | undefined;
-}
 
 export interface SearchedWindow extends HealthyWindow {
   /** Set if the harness held back all writes. */

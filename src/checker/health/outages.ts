@@ -14,7 +14,7 @@ import { quantile } from '../../base/numbers.ts';
 import type { TimeList } from '../../base/time-list.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import { hasOnly } from '../../history/fault-events.ts';
-import type { Operation } from '../../history/operation.ts';
+import { type History, nemesisOperations } from '../../history/history.ts';
 import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
 import { grace, indexFaults, type Period as Span } from './excuses.ts';
 import type { Request } from './failed-requests.ts';
@@ -74,10 +74,7 @@ export function faultsAt(
  * Returns a test of whether a request overlapped a fault, its aftermath, an outage that began in
  * those, or the time from a final restart until the recovery from it.
  */
-export function disruptionTest(
-  { faults, outages }: Results,
-  history: readonly Operation[],
-): (request: Request) => boolean {
+export function disruptionTest({ faults, outages }: Results, history: History): (request: Request) => boolean {
   const periods = faults
     .filter(mayHaveEffect)
     .map((fault) => ({ fromNs: fault.startTime, toNs: endOf(fault) + grace.reportAftermathNs }));
@@ -85,7 +82,7 @@ export function disruptionTest(
   for (const outage of outages.filter(({ fromNs }) => faultsAt(faults, [fromNs + longWaitNs], byTime).length > 0)) {
     periods.push(outage);
   }
-  for (const restart of history.filter((operation) => isEventStart(operation, 'final-restart'))) {
+  for (const restart of nemesisOperations(history).filter((operation) => isEventStart(operation, 'final-restart'))) {
     const recovery = eventsOf(history, 'recovery').find(({ index }) => index > restart.index);
     periods.push({ fromNs: restart.time ?? 0, toNs: recovery?.time ?? Infinity });
   }

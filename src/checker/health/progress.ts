@@ -4,30 +4,23 @@
 // or group, and this file decides what they prove.
 
 import { formatElapsed, formatList, plural } from '../../base/format.ts';
-import { distinct } from '../../base/multimap.ts';
+import { sumOf } from '../../base/numbers.ts';
 import type { NodeRole } from '../../history/event-values.ts';
-import { eventsOf, isEvent } from '../../history/events.ts';
+import { eventsOf } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
-import { GroupTable } from '../../history/group-table.ts';
-import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
-import { isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
+import type { History } from '../../history/history.ts';
+import { isServed } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
+import { type Attempt, Attempts, isSent } from './attempts.ts';
 import { indexFaults, noticedFaults, type Period } from './excuses.ts';
 import { describeRole } from './fault-coverage.ts';
 import { electionsPerFailover, minFailures } from './liveness.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
-import { type Attempt, isFaulted, type Outage, outagesIn, type SearchedWindow } from './outage-search.ts';
+import { isFaulted, type Outage, outagesIn, type SearchedWindow } from './outage-search.ts';
 import { needsEveryNode } from './quorums.ts';
 import { describeSlowness, slownessTest } from './slow-operations.ts';
-import {
-  type HealthyWindow,
-  healthyWindows,
-  indexPeriods,
-  loadPauses,
-  owedWindows,
-  withoutPeriods,
-} from './timeline.ts';
+import { type HealthyWindow, healthyWindows, loadPauses, owedWindows, withoutPeriods } from './timeline.ts';
 import { watchTest } from './watched-groups.ts';
 
 /**
@@ -37,9 +30,6 @@ import { watchTest } from './watched-groups.ts';
 export const defaultMaxOutageMs = electionsPerFailover * 600;
 
 const maxCitedFailures = 10;
-
-/** Returns the attempts that overlap a period. */
-type AttemptsIn = (period: Period) => Attempt[];
 
 /**
  * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports
@@ -56,36 +46,42 @@ type AttemptsIn = (period: Period) => Attempt[];
  * owed even while clients send no writes.
  */
 export function checkProgress(
-  history: readonly Operation[],
+  history: History,
   maxOutageMs = defaultMaxOutageMs,
   machine?: MachineLoad,
   { startMs = 0, hasLinearizableReads = false } = {},
 ): CheckerResult {
   const maxOutageNs = maxOutageMs * 1e6;
-  const withUnsent = attemptsUnderLoad(history, maxOutageNs);
-  const attempts = withUnsent.filter(({ outcome }) => outcome !== 'unsent');
+  const attempts = new Attempts(history, maxOutageNs);
   const healthy = owedWindows(history, maxOutageNs, startMs * 1e6);
   const pauses = loadPauses(history);
   const windows = withoutPeriods(healthy, pauses).filter(({ beginNs, endNs }) => endNs - beginNs >= maxOutageNs);
-  const byTime = indexPeriods(withUnsent);
-  const allIn: AttemptsIn = ({ beginNs, endNs }) => byTime.overlapping(beginNs, endNs);
-  const sentIn: AttemptsIn = (period) => allIn(period).filter(({ outcome }) => outcome !== 'unsent');
   // The answers of other shards say nothing about a fault in one that got no request.
   const wasAsked = watchTest(history);
   const isWatched = (window: HealthyWindow): boolean =>
     window.faults.length === 0 || window.faults.some(({ group }) => wasAsked(group, window));
-  const stats = progressStats(
-    attempts,
-    windows.filter((window) => window.lostShards.length === 0 && isWatched(window)),
-    sentIn,
-  );
 
   const searched: readonly SearchedWindow[] = [
     ...windows,
-    ...(hasLinearizableReads ? pauses.flatMap((pause) => readOnlyWindows(pause, healthy, sentIn(pause))) : []),
+    ...(hasLinearizableReads ? pauses.flatMap((pause) => readOnlyWindows(pause, healthy, attempts.sentIn(pause))) : []),
   ];
-  const findOutages = (countedIn: AttemptsIn, load?: MachineLoad, counts = (_: Outage) => true): Outage[] =>
-    searched.flatMap((window) => oneForEachGroup(outagesIn(window, countedIn(window), maxOutageNs, load), counts));
+  const found = searched.map((window) => {
+    const all = attempts.allIn(window);
+    const sent = all.filter(isSent);
+    return {
+      window,
+      served: sent.filter((attempt) => isServedIn(window, attempt)).length,
+      certain: outagesIn(window, sent, maxOutageNs, machine),
+      withOverload: outagesIn(window, sent, maxOutageNs),
+      withUnsent: outagesIn(window, all, maxOutageNs),
+    };
+  });
+  const stats = progressStats(
+    attempts,
+    found.filter(({ window }) => !window.isReadOnly && window.lostShards.length === 0 && isWatched(window)),
+  );
+  const findOutages = (search: 'certain' | 'withOverload' | 'withUnsent', counts = (_: Outage) => true): Outage[] =>
+    found.flatMap((ofWindow) => oneForEachGroup(ofWindow[search], counts));
 
   // Most histories have no outage, and need not be read once more.
   let mayBeSlow: ReturnType<typeof slownessTest> | undefined;
@@ -96,6 +92,9 @@ export function checkProgress(
   };
   let lockTest: ReturnType<typeof orphanedLockTest> | undefined;
   const mayBeLocked = (outage: Outage): boolean => {
+    if (outage.part === undefined) {
+      return false;
+    }
     lockTest ??= orphanedLockTest(history, attempts);
     return lockTest(outage);
   };
@@ -103,7 +102,7 @@ export function checkProgress(
     !isOnlyLate(outage) && !mayBeLocked(outage) && !hasSlowLeader(outage, history, maxOutageNs);
 
   const findings = new AnomalyCollector();
-  const proven = findOutages(sentIn, machine, isProven);
+  const proven = findOutages('certain', isProven);
   for (const outage of proven) {
     findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
@@ -118,19 +117,19 @@ export function checkProgress(
   // that appears only now may be the fault of the harness or its machine, so the verdict is unknown
   // rather than false.
   const excused = ([outage]: readonly Outage[], excuse: string) => outage && `${describeOutage(outage)}, but ${excuse}`;
-  const late = findOutages(sentIn, machine, isOnlyLate);
+  const late = findOutages('certain', isOnlyLate);
   const doubt =
     excused(late, describeSlowness(late.map(({ f }) => f))) ??
-    excused(findOutages(sentIn, machine, mayBeLocked), 'a write that a fault caught may have left the key locked') ??
-    excused(findOutages(sentIn, machine), 'the leader had slow links, and Raft need not replace such a leader') ??
-    excused(findOutages(sentIn), 'an overloaded host may be the cause') ??
-    excused(findOutages(allIn), 'some operations were never sent, since no client was connected') ??
+    excused(findOutages('certain', mayBeLocked), 'a write that a fault caught may have left the key locked') ??
+    excused(findOutages('certain'), 'the leader had slow links, and Raft need not replace such a leader') ??
+    excused(findOutages('withOverload'), 'an overloaded host may be the cause') ??
+    excused(findOutages('withUnsent'), 'some operations were never sent, since no client was connected') ??
     describeAlwaysFailing(attempts);
   if (doubt !== null) {
     return { valid: 'unknown', reason: doubt, ...findings.result(), stats };
   }
 
-  return { ...verdictWithoutOutage(history, attempts, sentIn, isWatched, stats), ...findings.result(), stats };
+  return { ...verdictWithoutOutage(history, attempts, isWatched, stats), ...findings.result(), stats };
 }
 
 /**
@@ -159,10 +158,10 @@ function groupOf(outage: Outage): string | undefined {
  * which no other was served. A write is stuck if a fault caught it in flight at its node, or if it
  * also needs a lost shard or another such key.
  */
-function orphanedLockTest(history: readonly Operation[], attempts: readonly Attempt[]): (outage: Outage) => boolean {
+function orphanedLockTest(history: History, attempts: Attempts): (outage: Outage) => boolean {
   const faults = indexFaults(noticedFaults(history));
   const writes = new Map<string, Attempt[]>();
-  for (const attempt of attempts.filter(({ isWrite }) => isWrite)) {
+  for (const attempt of attempts.sentIn({ beginNs: -Infinity, endNs: Infinity }).filter(({ isWrite }) => isWrite)) {
     for (const key of attempt.keys) {
       writes.getOrInsert(key, []).push(attempt);
     }
@@ -198,10 +197,7 @@ function orphanedLockTest(history: readonly Operation[], attempts: readonly Atte
   };
 
   return (outage) => {
-    const { window, part, denied } = outage;
-    if (part === undefined) {
-      return false;
-    }
+    const { window, denied } = outage;
     const locked = new Set([...new Set(denied.flatMap(({ keys }) => keys))].filter((key) => mayBeLocked(key, outage)));
     const isWait = ({ error, hungAt, keys }: Attempt): boolean =>
       (!error || error.code === 'timeout') && !isFaulted(window, hungAt) && keys.some((key) => locked.has(key));
@@ -225,29 +221,28 @@ function readOnlyWindows(pause: Period, healthy: readonly HealthyWindow[], attem
   });
 }
 
-function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWindow[], sentIn: AttemptsIn) {
-  const underFault = windows.filter((window) => window.faults.length > 0);
+function progressStats(attempts: Attempts, windows: readonly { window: HealthyWindow; served: number }[]) {
+  const underFault = windows.filter(({ window }) => window.faults.length > 0);
+  const answered = sumOf(attempts.tallies.values(), ({ succeeded, declined }) => succeeded + declined);
   return {
-    attempted: attempts.length,
-    answered: attempts.filter(({ outcome }) => outcome !== 'failed').length,
+    attempted: answered + sumOf(attempts.tallies.values(), ({ failed }) => failed),
+    answered,
     healthyWindows: windows.length,
     healthyWindowsUnderFault: underFault.length,
-    answeredInThese: underFault.flatMap((window) => sentIn(window).filter((attempt) => isServedIn(window, attempt)))
-      .length,
+    answeredInThese: sumOf(underFault, ({ served }) => served),
   };
 }
 
 /** Says what evidence there is that clients were served during faults. */
 function verdictWithoutOutage(
-  history: readonly Operation[],
-  attempts: readonly Attempt[],
-  sentIn: AttemptsIn,
+  history: History,
+  attempts: Attempts,
   isWatched: (window: HealthyWindow) => boolean,
   { healthyWindowsUnderFault, answeredInThese }: ReturnType<typeof progressStats>,
 ): Pick<CheckerResult, 'valid' | 'reason' | 'untested'> {
   // A declined operation, such as a failed compare-and-set, shows progress too. Avoid the word
   // "succeeded" then, because the run's other statistics do not count it as a success.
-  const verb = attempts.some(({ outcome }) => outcome === 'declined') ? 'got a result' : 'succeeded';
+  const verb = attempts.tallies.values().some(({ declined }) => declined > 0) ? 'got a result' : 'succeeded';
   const inWindows = (count: number) => `in ${plural(count, 'window')} in which faults left a majority healthy`;
   const describe = (count: number, windows: number) => `${plural(count, 'operation')} ${verb} ${inWindows(windows)}`;
 
@@ -263,7 +258,7 @@ function verdictWithoutOutage(
   const windows = healthyWindows(history, 0);
   const served = windows
     .filter(isWatched)
-    .map((window) => countServed(window, sentIn(window)))
+    .map((window) => countServed(window, attempts.sentIn(window)))
     .filter((count) => count > 0);
   if (served.length === 0) {
     const withoutWindow = needsEveryNode(history)
@@ -280,14 +275,13 @@ function verdictWithoutOutage(
  * Describes a kind of operation that never succeeded during the run. Returns null if there is none.
  * Kinds with only a few attempts are ignored.
  */
-function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
-  for (const [f, ofKind] of Map.groupBy(attempts, ({ invocation }) => invocation.f)) {
-    if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'failed')) {
+function describeAlwaysFailing({ tallies }: Attempts): string | null {
+  for (const [f, { succeeded, declined, failed, lastError: error }] of tallies) {
+    if (failed < minFailedAttempts || succeeded + declined > 0) {
       continue;
     }
-    const error = ofKind.findLast((attempt) => attempt.error !== undefined)?.error;
     const lastError = error === undefined ? '' : `; the last error: ${error.message} (${error.code})`;
-    return `no ${f} ever succeeded in ${ofKind.length} attempts${lastError}`;
+    return `no ${f} ever succeeded in ${failed} attempts${lastError}`;
   }
   return null;
 }
@@ -309,72 +303,6 @@ function countServed(window: HealthyWindow, attempts: readonly Attempt[]): numbe
   return requests.every(({ invocation }) => kinds.has(invocation.f)) ? answered.length : 0;
 }
 
-/** Returns the attempts that clients made before the run's recovery phase began. */
-function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): Attempt[] {
-  const recovery = history.find((operation) => isEvent(operation, 'recovery'));
-  const traits = traitsOf(history);
-  const changes = eventsOf(history, 'group').reverse();
-  const groups = new GroupTable();
-  const groupsAt = ({ index }: Operation): GroupTable => {
-    while ((changes.at(-1)?.index ?? Infinity) < index) {
-      groups.apply(changes.pop()!.value);
-    }
-    return groups;
-  };
-  const attempts = clientPairs(recovery === undefined ? history : history.slice(0, recovery.index))
-    .filter(({ invocation }) => !traits.isLocal(invocation))
-    .map((pair) => toAttempt(pair, traits, groupsAt(pair.invocation)));
-  return withoutWaits(attempts, traits, maxOutageNs);
-}
-
-/**
- * Removes the attempts that may have been waiting for another client, since they do not show an
- * outage:
- * - failed attempts to acquire a lock that was held;
- * - timeouts of other blocking operations, if that kind of operation was served at least once.
- *
- * A failed acquire or release leaves it unknown whether the lock is held, so it is assumed to be
- * held for another `maxOutageNs`. `traits` describes the workload's operations: one that acquires a
- * lock has `releasedBy`, the name of the operation that releases the lock.
- */
-function withoutWaits(attempts: readonly Attempt[], traits: TraitTable, maxOutageNs: number): Attempt[] {
-  const served = new Set(attempts.filter(({ outcome }) => isServed(outcome)).map(({ invocation }) => invocation.f));
-  const releases = new Set(attempts.map(({ invocation }) => traits.of(invocation).releasedBy));
-  const holders = new Map<Operation['key'], { readonly owner: unknown; readonly untilNs: number }>();
-  return attempts.filter(({ invocation, beginNs, endNs, outcome, error }) => {
-    const { f, key, value } = invocation;
-    const isAcquire = traits.of(invocation).releasedBy !== undefined;
-    if (!isAcquire && !releases.has(f)) {
-      return !(traits.mayBlock(invocation) && error?.code === 'timeout' && served.has(f));
-    }
-
-    const holder = holders.get(key);
-    if (isAcquire && outcome === 'failed' && beginNs < (holder?.untilNs ?? 0)) {
-      return false;
-    }
-    if (outcome === 'failed' || (!isAcquire && outcome === 'unsent')) {
-      holders.set(key, { owner: value, untilNs: endNs + maxOutageNs });
-    } else if (isAcquire && outcome === 'succeeded') {
-      holders.set(key, { owner: value, untilNs: Number.POSITIVE_INFINITY });
-    } else if (!isAcquire && holder?.owner === value) {
-      holders.delete(key);
-    }
-    return true;
-  });
-}
-
-function toAttempt({ invocation, completion }: Pair, traits: TraitTable, table: GroupTable): Attempt {
-  const outcome = completion === null ? 'failed' : traits.outcomeOf(completion);
-  const beginNs = invocation.time ?? 0;
-  const endNs = completion?.time ?? Number.POSITIVE_INFINITY;
-  const hungAt = completion?.type === 'info' ? completion.node : undefined;
-  const isWrite = traits.isClusterWrite(invocation);
-  const keys = distinct(traits.keysOf(invocation));
-  const groups = table.holdersOfAll(keys);
-  const mayBlock = traits.mayBlock(invocation);
-  return { invocation, isWrite, mayBlock, keys, groups, beginNs, endNs, outcome, error: completion?.error, hungAt };
-}
-
 function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt): boolean {
   return isServed(outcome) && beginNs > window.beginNs && endNs < window.endNs;
 }
@@ -384,7 +312,7 @@ function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt)
  * heartbeats and votes may arrive while its appends time out, so that it stays in office or returns
  * to it. Its time ends with its next change of status, or once any node reports a later term.
  */
-function hasSlowLeader(outage: Outage, history: readonly Operation[], maxOutageNs: number): boolean {
+function hasSlowLeader(outage: Outage, history: History, maxOutageNs: number): boolean {
   const effects = outage.window.faults.flatMap((fault) => fault.effects ?? []);
   const slowed = effects.flatMap((effect) => (effect.kind === 'degraded' && effect.isSlow ? effect.nodes : []));
   if (slowed.length === 0) {
@@ -415,7 +343,7 @@ const withoutWrites =
 const withoutHolder =
   ' If only some nodes hold this key, let `status` report them as one of its `groups`, with `holds`.';
 
-function toAnomaly(outage: Outage, history: readonly Operation[]) {
+function toAnomaly(outage: Outage, history: History) {
   const { window, f, part, beginNs, endNs, denied } = outage;
   const group = groupOf(outage);
   const key = part?.kind === 'keys' ? part.name : undefined;
@@ -465,7 +393,7 @@ function describeFates(attempts: readonly Attempt[]): string {
  * Quotes the last change in each node's status in a group before `endNs`. Returns an empty string
  * for a system without terms.
  */
-function describeLastReports(history: readonly Operation[], endNs: number, group: string | undefined): string {
+function describeLastReports(history: History, endNs: number, group: string | undefined): string {
   const reports = eventsOf(history, 'node-role').filter(
     ({ time = 0, value }) => time <= endNs && value.group === group,
   );

@@ -6,7 +6,7 @@ import type { GroupValue } from '../../history/event-values.ts';
 import { eventsOf } from '../../history/events.ts';
 import { type FaultEffect, hasOnly } from '../../history/fault-events.ts';
 import { GroupTable } from '../../history/group-table.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { FaultRecord } from '../verdict.ts';
 import type { Period } from './excuses.ts';
 
@@ -16,7 +16,7 @@ export class GroupLayouts {
     { sinceNs: -Infinity, groups: [] },
   ];
 
-  constructor(history: readonly Operation[]) {
+  constructor(history: History) {
     const table = new GroupTable();
     for (const { time: sinceNs = 0, value } of eventsOf(history, 'group')) {
       if (table.apply(value)) {
@@ -56,7 +56,7 @@ export class GroupLayouts {
 }
 
 /** Whether the loss of any node costs a shard its quorum, as the groups were at the end. */
-export function needsEveryNode(history: readonly Operation[]): boolean {
+export function needsEveryNode(history: History): boolean {
   const latest = new Map(eventsOf(history, 'group').map(({ value }) => [value.name, value]));
   const shards = [...latest.values()].filter(({ isCoordinator }) => !isCoordinator);
   const needed = new Set(shards.flatMap(({ members, quorum }) => (members.length <= quorum ? members : [])));

@@ -1,13 +1,17 @@
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { CheckerResult } from '../verdict.ts';
 import type { FailedRequest } from './failed-requests.ts';
 import type { MachineLoad } from './machine.ts';
 
+/** Like a `Checker`, but it does not need the history as an array. */
+export type RunCheck = (history: History) => CheckerResult;
+
 /** A run's history, with what several checks derive from it. */
 export interface RecordedRun {
-  readonly history: readonly Operation[];
+  readonly history: History;
   readonly machine: MachineLoad;
-  readonly failures: readonly FailedRequest[];
+  /** Reads the history again at each call. */
+  failures(): Iterable<FailedRequest>;
 }
 
 /** What a group of checks has found in a run. */

@@ -5,7 +5,7 @@
 import { formatList } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { lastEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { CheckerResult } from '../verdict.ts';
 import { checkSettled, waitsOf } from './liveness.ts';
 
@@ -15,7 +15,7 @@ import { checkSettled, waitsOf } from './liveness.ts';
  * means that the digests are hashes of raw snapshots, because the system defines no digest
  * function.
  */
-export function checkReplicas(history: readonly Operation[], comparesBytes = false): CheckerResult | null {
+export function checkReplicas(history: History, comparesBytes = false): CheckerResult | null {
   const divergence = lastEvent(history, 'divergence');
   const lastWait = waitsOf('replicas', history).at(-1);
   if (divergence === undefined) {

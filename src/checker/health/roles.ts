@@ -3,7 +3,7 @@
 
 import { abbreviate, formatList } from '../../base/format.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { Anomaly } from '../verdict.ts';
 
 export type RoleReport = HarnessEvent<'node-role'>;
@@ -12,12 +12,12 @@ export type RoleReport = HarnessEvent<'node-role'>;
 const maxNamedGroups = 3;
 
 /** The reports of each group, in history order. The key of the group of all nodes is undefined. */
-export function rolesByGroup(history: readonly Operation[]): Map<string | undefined, RoleReport[]> {
+export function rolesByGroup(history: History): Map<string | undefined, RoleReport[]> {
   return Map.groupBy(eventsOf(history, 'node-role'), ({ value }) => value.group);
 }
 
 /** Like `rolesByGroup`, without the coordinators. */
-export function servingRoles(history: readonly Operation[]): RoleReport[][] {
+export function servingRoles(history: History): RoleReport[][] {
   const coordinators = eventsOf(history, 'group').flatMap(({ value }) => (value.isCoordinator ? value.name : []));
   return [...rolesByGroup(history)].flatMap(([group, reports]) =>
     group !== undefined && coordinators.includes(group) ? [] : [reports],
@@ -28,7 +28,7 @@ export function servingRoles(history: readonly Operation[]): RoleReport[][] {
  * Returns a function that gives the shards and coordinators that an anomaly is about: those that it
  * names, or else those that said at any time that they hold its key.
  */
-export function groupFinder(history: readonly Operation[]): (anomaly: Anomaly) => string[] {
+export function groupFinder(history: History): (anomaly: Anomaly) => string[] {
   const holders = new Map<string, Set<string>>();
   for (const { value } of eventsOf(history, 'group')) {
     for (const key of value.gained ?? []) {
@@ -38,7 +38,7 @@ export function groupFinder(history: readonly Operation[]): (anomaly: Anomaly) =
   return ({ details = {}, operations }) => {
     const named = [details['group'], details['groups']].flat().filter((group) => typeof group === 'string');
     const keys =
-      details['key'] === undefined ? operations.flatMap((index) => history[index]?.key ?? []) : [details['key']];
+      details['key'] === undefined ? operations.flatMap((index) => history.at(index)?.key ?? []) : [details['key']];
     return named.length > 0 ? named : [...new Set(keys.flatMap((key) => [...(holders.get(String(key)) ?? [])]))];
   };
 }

@@ -5,13 +5,13 @@
 
 import { formatList } from '../../base/format.ts';
 import { lastEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import { isServed } from '../../history/operation-traits.ts';
 import { noticedFaults } from './excuses.ts';
 import { requestsOf } from './failed-requests.ts';
 
 /** Returns a test of whether the operation `f`, as seen at a time, may be slow by design. */
-export function slownessTest(history: readonly Operation[]): (f: string, timeNs: number) => boolean {
+export function slownessTest(history: History): (f: string, timeNs: number) => boolean {
   const loadIndex = lastEvent(history, 'first-operations')?.index ?? -1;
   const firstFaultNs = noticedFaults(history)[0]?.startTime ?? Infinity;
   const served = new Set<string>();

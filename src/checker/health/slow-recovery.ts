@@ -1,9 +1,10 @@
 // Warnings about a cluster that has settled, but slowly.
 
+import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration } from '../../base/format.ts';
 import { quantile } from '../../base/numbers.ts';
 import { type HarnessEvent, waitsFor } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import { noticedFaults } from './excuses.ts';
 import { type Request, requestsOf } from './failed-requests.ts';
@@ -12,7 +13,7 @@ const slowConvergenceNs = 120e9;
 const slowConvergenceWarning =
   'the final state was right only after more than two minutes, as when a job or a stale cache entry expires: if that is too late, set convergenceMs';
 
-export function slowRecoveryWarnings(history: readonly Operation[]): string[] {
+export function slowRecoveryWarnings(history: History): string[] {
   const settled = (condition: string) =>
     waitsFor(history, condition).filter(({ value }) => value.outcome === 'settled');
   const [load] = settled('load');
@@ -32,20 +33,24 @@ const slowNs = 250e6;
  * Returns the names of the operations whose median latency is far higher in the closing phase than
  * before the first fault.
  */
-function slowKinds({ time = 0, value }: HarnessEvent<'settle'>, history: readonly Operation[]): string[] {
+function slowKinds({ time = 0, value }: HarnessEvent<'settle'>, history: History): string[] {
   const traits = traitsOf(history);
   const firstFaultNs = noticedFaults(history)[0]?.startTime ?? 0;
-  const isIn = ({ beginNs, endNs }: Request, fromNs: number, toNs: number) => fromNs <= beginNs && endNs <= toNs;
-  const isEarly = (request: Request) => isIn(request, 0, firstFaultNs);
-  const isLate = (request: Request) => isIn(request, time - value.durationNs, time);
-  const successes = requestsOf(history)
-    .filter(({ completion }) => completion.type === 'ok' && !traits.mayBlock(completion))
-    .filter((request) => isEarly(request) || isLate(request));
-  const medianNs = (calls: readonly Request[]) =>
-    quantile(Float64Array.from(calls, ({ beginNs, endNs }) => endNs - beginNs).sort(), 0.5) ?? Number.NaN;
-  return [...Map.groupBy(successes, ({ invocation }) => invocation.f)]
-    .filter(
-      ([, calls]) => medianNs(calls.filter(isLate)) > Math.max(slowNs, slowdown * medianNs(calls.filter(isEarly))),
-    )
+  const indexAt = (timeNs: number) => binarySearch(0, history.length, (i) => (history.at(i)?.time ?? 0) >= timeNs);
+  const mediansIn = (fromNs: number, toNs: number): Map<string, number> => {
+    const successes = requestsOf(history.slice(indexAt(fromNs), indexAt(toNs + 1)))
+      // A completion that lacks its invocation belongs to a call that began earlier.
+      .filter(({ invocation, completion }) => invocation.type === 'invoke' && completion.type === 'ok')
+      .filter(({ invocation }) => !traits.mayBlock(invocation));
+    const byName = Map.groupBy(successes, ({ invocation }) => invocation.f);
+    return new Map([...byName].map(([f, calls]) => [f, medianNs(calls)]));
+  };
+  const late = mediansIn(time - value.durationNs, time);
+  return [...mediansIn(0, firstFaultNs)]
+    .filter(([f, earlyNs]) => (late.get(f) ?? 0) > Math.max(slowNs, slowdown * earlyNs))
     .map(([f]) => f);
+}
+
+function medianNs(calls: readonly Request[]): number {
+  return quantile(Float64Array.from(calls, ({ beginNs, endNs }) => endNs - beginNs).sort(), 0.5) ?? Number.NaN;
 }

@@ -14,8 +14,9 @@
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { eventsOf, type HarnessEvent, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
+import { eventsOf, firstEvent, type HarnessEvent, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
 import { declarationOf, nodesWith } from '../../history/fault-events.ts';
+import { type History, nemesisOperations } from '../../history/history.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { excusingFaults, grace, indexFaults, type Period } from './excuses.ts';
@@ -57,7 +58,7 @@ export function withoutPeriods<Part extends Period>(
 }
 
 /** Returns the periods in which the harness held back all clients. */
-export function loadPauses(history: readonly Operation[]): Period[] {
+export function loadPauses(history: History): Period[] {
   return eventsOf(history, 'load-pause').map(({ time = 0, value }) => ({
     beginNs: time - value.durationNs,
     endNs: time,
@@ -82,12 +83,12 @@ export interface HealthyWindow extends Period {
  * because the fault's effect is uncertain during them. A restarted node counts as down until it
  * responds, but for at most `maxStartNs`.
  */
-export function healthyWindows(history: readonly Operation[], minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
+export function healthyWindows(history: History, minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
   return owedWindows(history, minDurationNs, maxStartNs).filter(({ lostShards }) => lostShards.length === 0);
 }
 
 /** Like `healthyWindows`, but includes the partial ones. */
-export function owedWindows(history: readonly Operation[], minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
+export function owedWindows(history: History, minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
   const layouts = new GroupLayouts(history);
   const signs = maxStartNs > 0 && signsOfLife(history);
   const injected = excusingFaults(history);
@@ -128,11 +129,11 @@ export function owedWindows(history: readonly Operation[], minDurationNs: number
  * quorum of the others. So if it returns during other faults, or just before, it counts as down
  * until those have ended. Returns a synthetic fault for each such replica.
  */
-function refillsAfter(faults: readonly FaultRecord[], history: readonly Operation[]): FaultRecord[] {
+function refillsAfter(faults: readonly FaultRecord[], history: History): FaultRecord[] {
   const byTime = indexFaults(faults);
   return faults.flatMap((fault) => {
     const { operations, leavesQuorum, hit = [], endTime } = fault;
-    const { target } = declarationOf(history[operations[0]!]);
+    const { target } = declarationOf(history.at(operations[0]!));
     if (target?.['data'] !== 'erase' || !leavesQuorum || endTime === undefined) {
       return [];
     }
@@ -153,9 +154,9 @@ function withStartup(fault: FaultRecord, signs: ReturnType<typeof signsOfLife>, 
   if (endTime === undefined) {
     return [fault];
   }
-  const firstTime = (afterNs: number, operations: readonly Operation[] = []): number =>
-    Math.min(endTime + maxStartNs, operations[countUntil(operations, afterNs)]?.time ?? Number.POSITIVE_INFINITY);
-  const servedNs = firstTime(endTime, signs.successes);
+  const firstTime = (afterNs: number, timesNs: readonly number[] = []): number =>
+    Math.min(endTime + maxStartNs, timesNs[binarySearch(0, timesNs.length, (i) => timesNs[i]! > afterNs)] ?? Infinity);
+  const servedNs = firstTime(endTime, signs.successesNs);
 
   // Disk faults and user-defined faults may restart nodes too, so a node also counts as starting if
   // it does not answer status requests.
@@ -164,7 +165,7 @@ function withStartup(fault: FaultRecord, signs: ReturnType<typeof signsOfLife>, 
   const startups = starting.flatMap((node): FaultRecord[] => {
     // Clients never contact a dependency. Without a status, it has started once a request succeeds.
     const isWatched = signs.contacted.has(node) || signs.roles.has(node);
-    const upNs = isWatched ? firstTime(stopTime, signs.responses.get(node)) : servedNs;
+    const upNs = isWatched ? firstTime(stopTime, signs.responsesNs.get(node)) : servedNs;
     const times = { startTime: endTime, injectedTime: endTime, stopTime: upNs, endTime: upNs };
     const startup = { ...fault, ...times, description: `${node} is starting`, hit: [node], leavesQuorum: true };
     return upNs > endTime ? [startup] : [];
@@ -178,13 +179,23 @@ function isSuccess({ type, process }: Operation): boolean {
   return type === 'ok' && process !== 'nemesis';
 }
 
-function signsOfLife(history: readonly Operation[]) {
-  return {
-    successes: history.filter(isSuccess),
-    contacted: new Set(history.map(({ node }) => node)),
-    responses: Map.groupBy(history, responderOf),
-    roles: Map.groupBy(eventsOf(history, 'node-role'), ({ value }) => value.node),
-  };
+function signsOfLife(history: History) {
+  const successesNs: number[] = [];
+  const contacted = new Set<string | undefined>();
+  const responsesNs = new Map<string, number[]>();
+  for (const operation of history) {
+    const { time = 0, node } = operation;
+    const responder = responderOf(operation);
+    contacted.add(node);
+    if (responder !== undefined) {
+      responsesNs.getOrInsert(responder, []).push(time);
+    }
+    if (isSuccess(operation)) {
+      successesNs.push(time);
+    }
+  }
+  const roles = Map.groupBy(eventsOf(history, 'node-role'), ({ value }) => value.node);
+  return { successesNs, contacted, responsesNs, roles };
 }
 
 function responderOf(operation: Operation): string | undefined {
@@ -203,11 +214,11 @@ function isSilentAt(roles: readonly HarnessEvent<'node-role'>[], timeNs: number)
  * Returns the period in which the system must make progress. It begins after startup, and ends when
  * all faults have been healed or a node crashes unexpectedly.
  */
-export function timeUnderLoad(history: readonly Operation[]): Period {
+export function timeUnderLoad(history: History): Period {
   // A system may take arbitrarily long to start, so the time before its first responses is exempt.
-  const first = history.some((operation) => isEvent(operation, 'first-operations'))
+  const first = firstEvent(history, 'first-operations')
     ? (lastEvent(history, 'first-operations') ?? history.at(-1))
-    : history.find(({ process }) => process !== 'nemesis');
+    : Iterator.from(history).find(({ process }) => process !== 'nemesis');
 
   // After an unexpected crash it is unknown which nodes are healthy, unless the node crashed during
   // startup and was restarted.
@@ -217,7 +228,7 @@ export function timeUnderLoad(history: readonly Operation[]): Period {
     }
     return isEvent(operation, 'recovery');
   };
-  const last = history.find(isEndOfLoad) ?? history.at(-1);
+  const last = nemesisOperations(history).find(isEndOfLoad) ?? history.at(-1);
 
   return { beginNs: first?.time ?? 0, endNs: last?.time ?? 0 };
 }

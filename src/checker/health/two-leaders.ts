@@ -1,6 +1,6 @@
 import { formatElapsed, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import type { Operation } from '../../history/operation.ts';
+import { findLastOperation, type History } from '../../history/history.ts';
 import { rolePollMs, roleTimeoutMs } from './fault-coverage.ts';
 import { groupSuffix, type RoleReport, rolesByGroup } from './roles.ts';
 
@@ -29,10 +29,10 @@ export const severalLeadersTopic = 'several-leaders';
  * An overlap is only a warning, and does not fail the run. Raft forbids two leaders in one term,
  * but the system under test may use another protocol, in which they do no harm.
  */
-export function twoLeaderWarnings(history: readonly Operation[]): string[] {
+export function twoLeaderWarnings(history: History): string[] {
   // A claim that never changes lasts until the last client operation, because nodes are polled at
   // least until then.
-  const endNs = history.findLast(({ process }) => process !== 'nemesis')?.time ?? 0;
+  const endNs = findLastOperation(history, ({ process }) => process !== 'nemesis')?.time ?? 0;
   const overlaps = [...rolesByGroup(history)]
     .flatMap(([group, reports]) => findOverlaps(findClaims(reports, endNs)).map((each) => ({ ...each, group })))
     .sort((a, b) => a.first.fromNs - b.first.fromNs);

@@ -4,7 +4,7 @@
 import { binarySearch } from '../../base/binary-search.ts';
 import { eventsOf, isEventEnd } from '../../history/events.ts';
 import { GroupTable } from '../../history/group-table.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import type { Period } from './excuses.ts';
 import { extractFaults } from './faults.ts';
@@ -13,7 +13,7 @@ import { extractFaults } from './faults.ts';
  * Returns a test of whether a request in a period may have needed a group. That is always so for a
  * group without `holds`, and if no key has a known holder, as with a workload that names none.
  */
-export function watchTest(history: readonly Operation[]): (group: string | undefined, period: Period) => boolean {
+export function watchTest(history: History): (group: string | undefined, period: Period) => boolean {
   const groups = eventsOf(history, 'group').map(({ value }) => value);
   if (groups.every(({ gained = [] }) => gained.length === 0)) {
     return () => true;
@@ -43,7 +43,7 @@ export function watchTest(history: readonly Operation[]): (group: string | undef
 }
 
 /** The groups that faults were aimed at, and that got no request during any of those. */
-export function unwatchedGroups(history: readonly Operation[]): string[] {
+export function unwatchedGroups(history: History): string[] {
   const isWatched = watchTest(history);
   return [...Map.groupBy(extractFaults(history), ({ group }) => group)].flatMap(([group, faults]) => {
     const periods = faults.map(({ startTime, endTime = Infinity }) => ({ beginNs: startTime, endNs: endTime }));

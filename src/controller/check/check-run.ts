@@ -12,7 +12,6 @@ import { redact } from '../../base/secrets/secrets.ts';
 import { stringify } from '../../base/stringify.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import { asUserDefined } from '../../checker/anomaly-kinds.ts';
-import type { Checker } from '../../checker/compose.ts';
 import { checkCorruptResults } from '../../checker/corrupt-results.ts';
 import { generalChecks } from '../../checker/general-checks.ts';
 import {
@@ -29,6 +28,7 @@ import { checkLogMatches, describeSuspicious } from '../../checker/health/log-pa
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { disruptionTest } from '../../checker/health/outages.ts';
 import { checkProgress } from '../../checker/health/progress.ts';
+import type { RunCheck } from '../../checker/health/recorded-run.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
 import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { severalLeadersTopic, twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
@@ -39,7 +39,7 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { earlyEnds } from '../../history/early-end.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { History } from '../../history/history.ts';
 import type { SettleCheck } from '../../history/settlement.ts';
 import { isPrefixClosed } from '../../workload/prefix-closed.ts';
 import type { Workload } from '../../workload/workload.ts';
@@ -69,17 +69,17 @@ interface CheckRunOptions extends Pick<Definitions, 'workload'>, ResourceLimits 
 }
 
 /** A checker, its finished result, or nothing if the check does not apply to the run. */
-type Check = Checker | CheckerResult | false | null | undefined;
+type Check = RunCheck | CheckerResult | false | null | undefined;
 
 /** Checks a run, and returns the contents of its `results.json`. */
-export function checkRun(spec: RunSpec, history: readonly Operation[], options: CheckRunOptions = {}): Results {
+export function checkRun(spec: RunSpec, history: History, options: CheckRunOptions = {}): Results {
   return waitsOf('startup', history).length > 0
     ? checkFailedStart(history, options)
     : checkStartedRun(spec, history, options);
 }
 
 /** No client has sent anything, so only the nodes' own evidence can add to the verdict. */
-function checkFailedStart(history: readonly Operation[], { crashOrigins }: CheckRunOptions): Results {
+function checkFailedStart(history: History, { crashOrigins }: CheckRunOptions): Results {
   const startup = unlessKilledExternally(checkSettled('startup', history), history);
   const logs = lastEvent(history, 'node-logs')?.value;
   const checkers = applicable({
@@ -101,11 +101,11 @@ function checkFailedStart(history: readonly Operation[], { crashOrigins }: Check
 
 function checkStartedRun(
   spec: RunSpec,
-  history: readonly Operation[],
+  history: History,
   { crashOrigins, serverErrors, workload, ...limits }: CheckRunOptions,
 ): Results {
   const machine = new MachineLoad(history, delayToleranceOf(spec));
-  const failures = failedRequests(requestsOf(history), serverErrors, redact);
+  const failures = () => failedRequests(requestsOf(history), serverErrors, redact);
   const ofKind = rulesOf(spec.system.kind).check?.(spec, { history, machine, failures });
   const hangs = commonRules.checkHangs(history, spec.system.expectedErrors);
   const shortfalls = shortfallsOf(spec, history, machine);
@@ -118,7 +118,7 @@ function checkStartedRun(
       events: checkEvents(history),
       protocol: protocolCheck(spec, history),
       replicas: checkReplicas(history, spec.system.comparesBytes),
-      results: checkCorruptResults(history),
+      results: checkCorruptResults(requestsOf(history)),
     }),
     ...correctnessCheckers(spec, workloadOf(spec, { workload }), limits),
     ...applicable({
@@ -149,7 +149,7 @@ function checkStartedRun(
     servers: spec.system.servers && describeServers(spec.system),
     notTried: shortfalls.notTried?.(),
     unavailableFaults: spec.unavailableFaults?.map(({ faults, reason }) => ({ faults, reason })),
-    errors: groupErrors(failures, finalRestartIndex(history), disruptionTest(results, history)),
+    errors: groupErrors(failures(), finalRestartIndex(history), disruptionTest(results, history)),
     warnings: [
       ...toWarnings('behaviour', caveats),
       ...toWarnings('unavailable-fault', (spec.unavailableFaults ?? []).map(describeUnavailable)),
@@ -164,7 +164,7 @@ function checkStartedRun(
  * A cluster that missed its recovery timeout between two faults may have recovered by the end of
  * the run. That wait has no proof against it, but it rules out a pass.
  */
-function unlessOnceStuck(recovery: CheckerResult, history: readonly Operation[]): CheckerResult {
+function unlessOnceStuck(recovery: CheckerResult, history: History): CheckerResult {
   const [stuck] = eventsOf(history, 'not-tried')
     .flatMap(({ value }) => value)
     .flatMap((caveat) => (typeof caveat !== 'string' && caveat.topic === earlyEnds.stuck ? caveat.sentence : []));
@@ -175,11 +175,11 @@ function unlessOnceStuck(recovery: CheckerResult, history: readonly Operation[])
   return { valid: 'unknown', reason, anomalies: [], stats: recovery.stats ?? {} };
 }
 
-function settled(check: SettleCheck): Checker {
+function settled(check: SettleCheck): RunCheck {
   return (history) => checkSettled(check, history);
 }
 
-function applicable(checks: Readonly<Record<string, Check>>): Record<string, Checker> {
+function applicable(checks: Readonly<Record<string, Check>>): Record<string, RunCheck> {
   return Object.fromEntries(
     Object.entries(checks).flatMap(([name, check]) =>
       check ? [[name, typeof check === 'function' ? check : () => check]] : [],
@@ -191,14 +191,14 @@ function applicable(checks: Readonly<Record<string, Check>>): Record<string, Che
  * Raft's invariants are checked only if the run saw the nodes' states, through an observer
  * (`watched`), traces or status requests. The last show so little that a pass has a caveat.
  */
-function protocolCheck(spec: RunSpec, history: readonly Operation[]): Check {
+function protocolCheck(spec: RunSpec, history: History): Check {
   if (spec.watched || lastEvent(history, 'broken-rule') !== undefined || checkedTraces(history) !== undefined) {
     return checkProtocol;
   }
   return describeStatusRules(history) !== null && { ...checkProtocol(history), hasCaveat: true };
 }
 
-function correctnessCheckers(spec: RunSpec, workload: Workload, limits: ResourceLimits): Record<string, Checker> {
+function correctnessCheckers(spec: RunSpec, workload: Workload, limits: ResourceLimits): Record<string, RunCheck> {
   rejectUnusedLimits(workload, limits);
   const checkers = workloadCheckers(workload, limits, spec.system);
   return Object.fromEntries(
@@ -211,7 +211,7 @@ function correctnessCheckers(spec: RunSpec, workload: Workload, limits: Resource
 }
 
 /** The check `progress`, with the run's timeouts. */
-export function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): CheckerResult {
+export function checkRunProgress(spec: RunSpec, history: History, machine: MachineLoad): CheckerResult {
   // Simulated nodes start at once. A real process needs seconds on a busy machine, and so may
   // `ready.node`. Then a node may take up to the recovery timeout to start.
   const startMs = capabilitiesOf(spec).startsInstantly && !spec.system.hasStartStep ? 0 : spec.recoveryTimeoutMs;
@@ -224,13 +224,13 @@ export function checkRunProgress(spec: RunSpec, history: readonly Operation[], m
  * Reports the crashes of the whole run. The first final state that has one would hide a different
  * crash after it, so the final states only decide whether to blame the final restart.
  */
-function checkAllCrashes(history: readonly Operation[], origins: CrashOrigins | undefined): CheckerResult {
-  const check = (operations: readonly Operation[]) => checkCrashes(operations, origins);
+function checkAllCrashes(history: History, origins: CrashOrigins | undefined): CheckerResult {
+  const check = (operations: History) => checkCrashes(operations, origins);
   const first = atEachFinalState(check, true)(history);
   return first.valid === false && first.anomalies[0]?.after === undefined ? check(history) : first;
 }
 
-function observedCaveats(history: readonly Operation[], results: Results): Caveat[] {
+function observedCaveats(history: History, results: Results): Caveat[] {
   const { anomalies, faults } = results;
   const areTwoLeadersProven = anomalies.some(({ kind }) => kind === 'election-safety' || kind === 'two-leaders');
   const notTried = eventsOf(history, 'not-tried').flatMap(({ value }) => value);

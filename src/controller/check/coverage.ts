@@ -12,9 +12,9 @@ import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import { type CheckerResult, type FaultRecord, type Results, toWarnings, type Warning } from '../../checker/verdict.ts';
 import { isEarlyEnd } from '../../history/early-end.ts';
 import { isRoleStep, type PlayedEpisode } from '../../history/episode.ts';
-import { eventsOf, findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
+import { eventsOf, findMalformedEvent, firstEvent, lastEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
-import type { Operation } from '../../history/operation.ts';
+import { type History, nemesisOperations } from '../../history/history.ts';
 import { plannedCases } from '../../nemesis/hard-cases/cases.ts';
 import { isFaultStep } from '../../nemesis/player/fault-steps.ts';
 import { formatNemeses, isModule, namedCases, nemesisKinds, traitsOf } from '../../nemesis/spec.ts';
@@ -31,7 +31,7 @@ interface Shortfalls {
   notTried?(): string[];
 }
 
-export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): Shortfalls {
+export function shortfallsOf(spec: RunSpec, history: History, machine: MachineLoad): Shortfalls {
   if (isShrunk(spec)) {
     return { requireLoad: (progress) => progress, missingFaults: () => null, warnings: () => [] };
   }
@@ -65,12 +65,12 @@ export function unusedNemesisWarnings({ given, nemeses, scenario }: RunSpec): st
 }
 
 /** Counts the episodes that were played to their end, as in `6 episodes` or `2 of 6 episodes`. */
-export function countEpisodes({ episodes = 0 }: RunSpec, history: readonly Operation[]): string {
+export function countEpisodes({ episodes = 0 }: RunSpec, history: History): string {
   const played = eventsOf(history, 'episode').filter(({ value }) => !value.isCutShort).length;
   return played < episodes ? `${played} of ${plural(episodes, 'episode')}` : plural(played, 'episode');
 }
 
-function episodeWarnings(spec: RunSpec, history: readonly Operation[], undrawn: readonly string[]): string[] {
+function episodeWarnings(spec: RunSpec, history: History, undrawn: readonly string[]): string[] {
   const { episodes, plannedEpisodes, timeLimitMs } = spec;
   const { value: last, time: endNs = 0 } = lastEvent(history, 'episode') ?? {};
   const isOutOfTime = endNs >= timeLimitMs * 1e6;
@@ -86,7 +86,7 @@ function episodeWarnings(spec: RunSpec, history: readonly Operation[], undrawn: 
 /**
  * Adds the hard cases that the run should have played but did not, so that the verdict says why.
  */
-export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], played: Results['hardCases'] = []) {
+export function withUnplayedCases(spec: RunSpec, history: History, played: Results['hardCases'] = []) {
   const isPlanned = ['in-turn', 'hard-cases'].includes(spec.source) && spec.plannedEpisodes === undefined;
   const hasReplicas = spec.system.kind === 'replicated' && spec.nodes.length > 2;
   const planned = new Set(isPlanned && hasReplicas ? plannedCases(spec.nemeses).map(({ hardCase }) => hardCase) : []);
@@ -117,12 +117,8 @@ export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], 
  * Returns the requested load: its duration and its rate in operations per second. The duration is
  * shorter if the run was interrupted.
  */
-function requestedLoad(
-  { timeLimitMs, rate }: RunSpec,
-  history: readonly Operation[],
-  machine: MachineLoad,
-): RequestedLoad {
-  const end = history.find((operation) => isEvent(operation, 'recovery')) ?? history.at(-1);
+function requestedLoad({ timeLimitMs, rate }: RunSpec, history: History, machine: MachineLoad): RequestedLoad {
+  const end = firstEvent(history, 'recovery') ?? history.at(-1);
   const endNs = end?.time ?? 0;
   // If the run completed too few operations, blame the machine only if overload cost more than a
   // quarter of the run's time.
@@ -134,11 +130,7 @@ function requestedLoad(
 }
 
 /** Checks that the requested faults happened. Returns null if none were requested. */
-export function checkFaults(
-  spec: RunSpec,
-  history: readonly Operation[],
-  shortfalls: Shortfalls,
-): CheckerResult | null {
+export function checkFaults(spec: RunSpec, history: History, shortfalls: Shortfalls): CheckerResult | null {
   if (spec.unavailableFaults !== undefined && !injectsFaults(spec.nemeses)) {
     return unknown("none of the scenario's faults can be injected here; choose others with --nemesis");
   }
@@ -161,7 +153,7 @@ export function checkFaults(
     : { valid: true, reason: `${reason}, but ${missed}`, hasCaveat: true, anomalies: [] };
 }
 
-function describeMissedStrikes(history: readonly Operation[]): string | undefined {
+function describeMissedStrikes(history: History): string | undefined {
   const outcomes = eventsOf(history, 'episode').flatMap(({ value }) => value.isReached ?? []);
   const count = outcomes.filter((isReached) => !isReached).length;
   return count === 0 ? undefined : `${count} of ${plural(outcomes.length, 'point')} were not reached in time`;
@@ -171,7 +163,7 @@ function describeMissedStrikes(history: readonly Operation[]): string | undefine
  * A run must have had at least one whole random episode, hard case, crash point or strike, if it
  * asks for such.
  */
-function describeMissingFaults(spec: RunSpec, history: readonly Operation[], faults: readonly FaultRecord[]) {
+function describeMissingFaults(spec: RunSpec, history: History, faults: readonly FaultRecord[]) {
   const { nemeses, source } = spec;
   if (source === 'random' && eventsOf(history, 'episode')[0]?.value.isCutShort) {
     const hasFailed = eventsOf(history, 'not-tried').some(({ value }) => value.some(isEarlyEnd));
@@ -217,8 +209,8 @@ function describeUnstruck({ episodes }: RunSpec, played: readonly PlayedEpisode[
  * Some faults crash a node just before a chosen disk call, the *crash point*. They record that call
  * in `stoppedAt`, or null if the node never reached it. Returns null if no crash point was missed.
  */
-function missedCrashPoints(history: readonly Operation[]) {
-  const crashPoints = history
+function missedCrashPoints(history: History) {
+  const crashPoints = nemesisOperations(history)
     .filter((operation) => faultEventOf(operation) !== null)
     .map((operation) => evidenceOf(operation).observed?.stoppedAt)
     .filter((stoppedAt) => stoppedAt !== undefined);
@@ -229,15 +221,15 @@ function missedCrashPoints(history: readonly Operation[]) {
 }
 
 /** An interrupted run is incomplete, so it is never valid. */
-export function checkInterruption(history: readonly Operation[]): CheckerResult | undefined {
-  const stop = history.find((operation) => isEvent(operation, 'stopped'));
+export function checkInterruption(history: History): CheckerResult | undefined {
+  const stop = firstEvent(history, 'stopped');
   return (
     stop && unknown(`the run was stopped by a signal after ${formatElapsed(stop.time ?? 0)}, before it had finished`)
   );
 }
 
 /** A run that found an anomaly early may have ended because of it, so it is never valid. */
-export function requireConfirmation(results: Results, history: readonly Operation[]): Results {
+export function requireConfirmation(results: Results, history: History): Results {
   const early = results.valid === true ? lastEvent(history, 'anomaly') : undefined;
   if (early === undefined) {
     return results;
@@ -248,7 +240,7 @@ export function requireConfirmation(results: Results, history: readonly Operatio
 }
 
 /** A run with a malformed event is never valid, because the other checkers skip that event. */
-export function checkEvents(history: readonly Operation[]): CheckerResult | undefined {
+export function checkEvents(history: History): CheckerResult | undefined {
   const event = findMalformedEvent(history);
   const remedy = 'check the original history, with the version of raft-chaos that recorded it';
   return event && unknown(`operation ${event.index} is a malformed ${event.f} event; ${remedy}`);

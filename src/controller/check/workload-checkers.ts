@@ -1,5 +1,6 @@
 import { ChaosError, UsageError } from '../../base/errors.ts';
-import type { Checker } from '../../checker/compose.ts';
+import type { RunCheck } from '../../checker/health/recorded-run.ts';
+import { runChecker } from '../../workload/streaming.ts';
 import type { CheckerContext, Workload } from '../../workload/workload.ts';
 import { workloads } from '../../workload/workloads.ts';
 import type { SystemSpec } from '../spec/run-spec.ts';
@@ -17,7 +18,7 @@ export function workloadCheckers(
   limits: ResourceLimits,
   { guarantee, optionalGuarantees }: Pick<SystemSpec, 'guarantee' | 'optionalGuarantees'> = { guarantee: null },
   overrides: Partial<CheckerContext> = {},
-): Readonly<Record<string, Checker>> {
+): Readonly<Record<string, RunCheck>> {
   const budget = createBudget(limits);
   const context: CheckerContext = {
     guarantee: guarantee ?? guarantees?.[0],
@@ -28,7 +29,7 @@ export function workloadCheckers(
   return Object.fromEntries(
     Object.entries(checkers).map(([name, checker]) => [
       name,
-      (history) => demoteUsageErrors(() => checker(history, context)),
+      (history) => demoteUsageErrors(() => runChecker(checker, history, context)),
     ]),
   );
 }

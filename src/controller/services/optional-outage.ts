@@ -52,7 +52,7 @@ export function optionalOutageRow(
     return null;
   }
   const requests = requestsOf(history).toArray();
-  const failures = failedRequests(requests, undefined, (text) => text);
+  const failures = failedRequests(requests, undefined, (text) => text).toArray();
   const failure = failures.find(({ completion }) => operations.includes(completion.index));
   const disruptions = disruptionsOf(history, spec);
   const outages = disruptions.filter(

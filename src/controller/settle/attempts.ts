@@ -52,5 +52,5 @@ function toFailedRequest({ cluster, options, traits }: Run, call: ClientCall): F
   };
   // `expectedErrors` may also match the server's side of an error, such as what it logged.
   const serverErrors = options.system.expectedErrors.length > 0 ? cluster.inspector?.serverErrors(0) : undefined;
-  return failedRequests([request], serverErrors, redact)[0]!;
+  return failedRequests([request], serverErrors, redact).toArray()[0]!;
 }

@@ -15,7 +15,8 @@ import { isRecord, recordOf } from '../../base/value-checks.ts';
 import { resultsSchema } from '../../checker/results-schema.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
-import { type HistoryFile, readHistory } from '../../history/read-file.ts';
+import type { Operation } from '../../history/operation.ts';
+import { type HistoryFile, type HistoryStream, streamHistory } from '../../history/read-file.ts';
 import { formatNemesis, isModule } from '../../nemesis/spec.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -333,14 +334,27 @@ function conforms<Document>(schema: GenericSchema<unknown, Document>, document: 
  * has a `cut` if the run did not finish.
  */
 export function readRunHistory(folder: string): HistoryFile {
+  return streamRunHistory(folder, (operations) => [...operations]);
+}
+
+/** Like `readRunHistory`, but `keep` stores the operations. It may be called twice. */
+export function streamRunHistory<Kept>(
+  folder: string,
+  keep: (operations: Iterable<Operation>) => Kept,
+): Omit<HistoryFile, 'operations'> & { readonly operations: Kept } {
   const path = join(folder, runFiles.history);
-  if (resolveFile(folder, runFiles.history) !== null) {
-    const test = resolveFile(folder, runFiles.test) === null ? null : readTestRecord(folder);
-    const file = readHistory(path, 'jsonl', { timeUnit: 'ns' });
-    // The folder of a shrunk history has no `ending` either, but it is always invalid.
-    const isUnfinished = test !== null && test.ending === undefined && readResults(folder)?.valid !== false;
-    const cut = file.cut ?? (isUnfinished ? { sentence: 'The run did not finish', isInOrder: true } : undefined);
-    return { ...file, cut, operations: [...migrateHistory(file.operations, test?.historyFormat ?? 0)] };
+  if (resolveFile(folder, runFiles.history) === null) {
+    return { format: 'jsonl', operations: keep([]), warnings: [`${path} not found: the run recorded no operations`] };
   }
-  return { format: 'jsonl', operations: [], warnings: [`${path} not found: the run recorded no operations`] };
+  const test = resolveFile(folder, runFiles.test) === null ? null : readTestRecord(folder);
+  const warnings: string[] = [];
+  const read = (file: HistoryStream) => ({
+    operations: keep(migrateHistory(file.operations, test?.historyFormat ?? 0)),
+    cut: file.cut(),
+  });
+  const { operations, cut } = streamHistory(path, 'jsonl', (text) => warnings.push(text), read, { timeUnit: 'ns' });
+  // The folder of a shrunk history has no `ending` either, but it is always invalid.
+  const isUnfinished = test !== null && test.ending === undefined && readResults(folder)?.valid !== false;
+  const unfinished = isUnfinished ? { sentence: 'The run did not finish', isInOrder: true } : undefined;
+  return { format: 'jsonl', operations, warnings, cut: cut ?? unfinished };
 }

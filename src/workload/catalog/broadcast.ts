@@ -7,6 +7,7 @@ import type { Completion, Invocation } from '../../system/tested-node.ts';
 import type { BroadcastClient } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { expectResult, resultTypes } from '../results.ts';
+import { streaming } from '../streaming.ts';
 import type { Lag, Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /**
@@ -34,7 +35,7 @@ export const broadcast: Workload<BroadcastClient> = {
   traits: { deliveries: localRead, 'read-end': { access: 'read' } },
   guarantees: ['linearizable'],
   converges: true,
-  checkers: { 'total-order': checkTotalOrder },
+  checkers: { 'total-order': streaming(checkTotalOrder) },
 };
 
 const retryDelayMs = 100;

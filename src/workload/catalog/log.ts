@@ -14,6 +14,7 @@ import type { LogClient, PolledRecords } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
 import { LongLivedReaders } from '../long-lived-readers.ts';
+import { streaming } from '../streaming.ts';
 import type {
   IdleClient,
   KeyProbes,
@@ -49,7 +50,7 @@ export const log: Workload<LogClient> = {
   optionalGuarantees: ['transactions', 'consumer-groups'],
   readersPerNode: 2,
   converges: true,
-  checkers: { log: checkOffsets },
+  checkers: { log: streaming(checkOffsets) },
 };
 
 const poll: Invocation = { f: 'poll', value: [['poll']] };

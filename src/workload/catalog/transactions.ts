@@ -7,6 +7,7 @@ import type { ListClient, ListOperation, RegisterOperation, TransactionClient } 
 import { readAt } from '../final-reads.ts';
 import { type Key, Keys } from '../keys.ts';
 import { validateTransaction } from '../results.ts';
+import { streaming } from '../streaming.ts';
 import type { FinalRead, KeyProbes, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /**
@@ -39,11 +40,11 @@ export const append: Workload<ListClient> = {
   traits: { txn: transactionTraits },
   guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: {
-    'list-append': (history, { guarantee, budget, isPrefix }) => {
+    'list-append': streaming((history, { guarantee, budget, isPrefix }) => {
       const result = checkListAppend(history, { ...modelOptions(guarantee), budget });
       // An append that no read has shown so far may still appear.
       return isPrefix ? { ...result, anomalies: result.anomalies.filter(({ kind }) => kind !== 'lost') } : result;
-    },
+    }),
   },
 };
 
@@ -63,7 +64,9 @@ export const rwRegister: Workload<TransactionClient> = {
   traits: { txn: transactionTraits },
   guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: {
-    'rw-register': (history, { guarantee, budget }) => checkRwRegister(history, { ...modelOptions(guarantee), budget }),
+    'rw-register': streaming((history, { guarantee, budget }) =>
+      checkRwRegister(history, { ...modelOptions(guarantee), budget }),
+    ),
   },
 };
 

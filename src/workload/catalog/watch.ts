@@ -20,6 +20,7 @@ import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
 import { LongLivedReaders } from '../long-lived-readers.ts';
 import { expectResult, type ResultType } from '../results.ts';
+import { streaming } from '../streaming.ts';
 import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /** The new value of each key. Null deletes the key. */
@@ -55,7 +56,7 @@ export const watch: Workload<WatchClient> = {
   },
   readersPerNode: 2,
   converges: true,
-  checkers: { watch: checkWatch },
+  checkers: { watch: streaming(checkWatch) },
 };
 
 function updateType(requested: Changes): ResultType {

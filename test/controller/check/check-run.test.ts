@@ -2,6 +2,8 @@ import { expect, it } from 'vitest';
 import { defineInvariant } from '../../../src/checker/define-invariant.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
+import { formatJson, parseJson } from '../../../src/history/formats/json.ts';
+import { packHistory } from '../../../src/history/packed.ts';
 import { getWorkload } from '../../../src/workload/workloads.ts';
 import { specOf } from '../../support/spec.ts';
 
@@ -36,3 +38,20 @@ it("keeps both a user's checker and a general check of the same name", async () 
     ]);
   }
 });
+
+it.each(['broadcast', 'register', 'append'])(
+  'gives a packed history of %s the same results',
+  { tags: 'integration' },
+  async (workload) => {
+    const spec = specOf({ backend: 'sim', workload, nemeses: ['kill:every=7s:for=1s'], timeLimitMs: 9000 }, 1);
+    const correct = parseJson(formatJson((await simulateRun(spec)).operations));
+    const timedOut = { type: 'info', error: { code: 'timeout', message: 'timed out' } };
+    const stalled = correct.map((each) => (each.type === 'ok' && each.time > 2e9 ? { ...each, ...timedOut } : each));
+
+    for (const history of [correct, stalled]) {
+      const results = checkRun(spec, history);
+      expect(results.valid === true).toBe(history === correct);
+      expect(checkRun(spec, packHistory(history))).toEqual(results);
+    }
+  },
+);

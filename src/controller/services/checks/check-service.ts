@@ -4,18 +4,20 @@
 import { isExpected, requestsOf } from '../../../checker/health/failed-requests.ts';
 import type { Checks, RecordedRun } from '../../../checker/health/recorded-run.ts';
 import { capabilitiesOf } from '../../../cluster/capabilities.ts';
+import { toArray } from '../../../history/history.ts';
 import type { ServiceSpec } from '../inputs.ts';
 import { disruptionsOf, recoveryNsOf } from './disruptions.ts';
 import { checkErrors, type ServiceRun } from './errors.ts';
 import { checkShutdowns, shutdownWarnings } from './shutdowns.ts';
 
-export function checkService(spec: ServiceSpec, { history, machine, failures }: RecordedRun): Checks {
+export function checkService(spec: ServiceSpec, { history: recorded, machine, failures }: RecordedRun): Checks {
+  const history = toArray(recorded);
   const run: ServiceRun = {
     history,
     successes: requestsOf(history)
       .filter(({ completion }) => completion.type === 'ok')
       .toArray(),
-    failures: failures.filter((failure) => !isExpected(failure, spec.system.expectedErrors)),
+    failures: [...failures()].filter((failure) => !isExpected(failure, spec.system.expectedErrors)),
     disruptions: disruptionsOf(history, spec),
     machine,
     // Clients have either a short or a long timeout. This is the short one.

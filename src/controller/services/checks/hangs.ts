@@ -6,6 +6,7 @@ import type { Checks } from '../../../checker/health/recorded-run.ts';
 import { indexPeriods, withoutPeriods } from '../../../checker/health/timeline.ts';
 import { AnomalyCollector, type CheckerResult } from '../../../checker/verdict.ts';
 import { type HarnessEvent, lastEvent } from '../../../history/events.ts';
+import type { History } from '../../../history/history.ts';
 import { clientPairs, type Operation } from '../../../history/operation.ts';
 import { traitsOf } from '../../../history/operation-traits.ts';
 import type { ServiceSpec } from '../inputs.ts';
@@ -25,7 +26,7 @@ interface Timeout extends Period {
  * client's operation may block by design, or its timeout matches `expectedErrors`. If it may as
  * well belong to an operation that must not hang, the verdict is unknown.
  */
-export function checkHangs(history: readonly Operation[], expectedErrors: ExpectedErrors): Checks {
+export function checkHangs(history: History, expectedErrors: ExpectedErrors): Checks {
   const event = lastEvent(history, 'hangs');
   if (event === undefined) {
     return { results: {}, warnings: [] };
@@ -95,7 +96,7 @@ function unexcusedHangs(hangs: readonly Hang[], expected: Timeouts, unexpected: 
 }
 
 /** Returns the operations that timed out, divided by whether that is allowed. */
-function splitTimeouts(history: readonly Operation[], expectedErrors: ExpectedErrors) {
+function splitTimeouts(history: History, expectedErrors: ExpectedErrors) {
   const faults = excusingFaults(history).map(({ startTime, endTime = Infinity }) =>
     withBackoff({ beginNs: startTime, endNs: endTime }),
   );

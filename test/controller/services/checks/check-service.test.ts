@@ -67,13 +67,13 @@ function check(calls: readonly Call[], fields: object = {}, serverErrors?: Serve
     .map((operation, index) => ({ ...operation, index }));
 
   const machine = new MachineLoad(history, delayToleranceOf(spec));
-  const failures = failedRequests(requestsOf(history), serverErrors, (text) => text);
+  const failures = () => failedRequests(requestsOf(history), serverErrors, (text) => text);
   const checks = rulesOf(spec.system.kind).check?.(spec, { history, machine, failures }) ?? {
     results: {},
     warnings: [],
   };
   const anomalies = Object.values(checks.results).flatMap((result) => result?.anomalies ?? []);
-  return { ...checks, errors: groupErrors(failures, -1), kinds: [...new Set(anomalies.map(({ kind }) => kind))] };
+  return { ...checks, errors: groupErrors(failures(), -1), kinds: [...new Set(anomalies.map(({ kind }) => kind))] };
 }
 
 const lateWrites = fault({ kind: 'delaying', nodes: ['db'] }, 0, 10);

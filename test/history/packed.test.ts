@@ -1,0 +1,65 @@
+import * as fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { formatJson, parseJson } from '../../src/history/formats/json.ts';
+import { nemesisOperations } from '../../src/history/history.ts';
+import { packHistory } from '../../src/history/packed.ts';
+
+const operation = fc.record(
+  {
+    type: fc.constantFrom('invoke', 'ok', 'fail', 'info'),
+    process: fc.constantFrom(0, 7, '7', 'nemesis'),
+    f: fc.string(),
+    time: fc.nat(),
+    key: fc.constantFrom(0, '0', ''),
+    value: fc.oneof(fc.jsonValue({ maxDepth: 2, stringUnit: 'binary' }), fc.bigInt()),
+    node: fc.string(),
+    error: fc.record({ code: fc.string(), message: fc.string() }),
+    version: fc.bigInt(),
+    final: fc.constant(true),
+  },
+  { requiredKeys: ['type', 'process', 'f'] },
+);
+
+/** Repeats a few operations, as a file gives them, until they fill several blocks. */
+function historyOf(operations, length) {
+  const read = parseJson(formatJson(operations));
+  return Array.from({ length }, (_, index) => ({ index, ...read[index % read.length] }));
+}
+
+it('a packed history and its slices behave like arrays', () => {
+  const position = fc.oneof(fc.nat(2100), fc.constantFrom(0, 1023, 1024, 1025, 2048));
+  const property = fc.property(
+    fc.array(operation, { minLength: 1 }),
+    position,
+    position,
+    position,
+    (few, length, start, end) => {
+      const array = historyOf(few, length);
+      const packed = packHistory(array);
+      for (const [actual, expected] of [
+        [packed, array],
+        [packed.slice(start, end), array.slice(start, end)],
+        [packed.slice(1).slice(start), array.slice(1).slice(start)],
+      ]) {
+        expect([...actual]).toStrictEqual(expected);
+        expect(nemesisOperations(actual)).toEqual(nemesisOperations(expected));
+        expect([actual.length, actual.at(start), actual.at(-1 - end)]).toEqual([
+          expected.length,
+          expected.at(start),
+          expected.at(-1 - end),
+        ]);
+      }
+    },
+  );
+  fc.assert(property, { numRuns: 15 });
+});
+
+it('gives the operations of a long history in any order', () => {
+  const array = historyOf([{ type: 'ok', process: 1, f: 'read' }], 40_000).map((each) => ({
+    ...each,
+    value: each.index,
+  }));
+  const packed = packHistory(array);
+  const positions = Array.from({ length: 100 }, (_, step) => (step * 7919) % array.length);
+  expect(positions.map((position) => packed.at(position))).toEqual(positions.map((position) => array[position]));
+});
