@@ -1,5 +1,5 @@
 import { plural } from '../base/format.ts';
-import type { Request } from './health/failed-requests.ts';
+import { clientPairs, type Operation } from '../history/operation.ts';
 import { AnomalyCollector, type CheckerResult } from './verdict.ts';
 
 /**
@@ -10,12 +10,15 @@ export const corruptResultCode = 'corrupt-result';
 
 /**
  * Reports each operation with a corrupt result as an anomaly, even if a fault was active at the
- * time. Returns null if there is no such operation.
+ * time. Returns null if the history has no such operation.
  */
-export function checkCorruptResults(requests: Iterable<Request>): CheckerResult | null {
+export function checkCorruptResults(history: Iterable<Operation>): CheckerResult | null {
+  if (!Iterator.from(history).some(({ error }) => error?.code === corruptResultCode)) {
+    return null;
+  }
   const anomalies = new AnomalyCollector();
-  for (const { invocation, completion } of requests) {
-    if (completion.error?.code === corruptResultCode) {
+  for (const { invocation, completion } of clientPairs(history)) {
+    if (completion?.error?.code === corruptResultCode) {
       const { index, node = '', error } = completion;
       anomalies.add(corruptResultCode, index, () => ({
         sentence: `${node} returned corrupt data (${error.message}), although earlier results were well-formed.`,
@@ -25,5 +28,5 @@ export function checkCorruptResults(requests: Iterable<Request>): CheckerResult 
     }
   }
   const reason = `${plural(anomalies.total, 'malformed result')}; if the system may respond like that, handle it in the client`;
-  return anomalies.total === 0 ? null : { valid: false, reason, ...anomalies.result() };
+  return { valid: false, reason, ...anomalies.result() };
 }

@@ -2,15 +2,14 @@
 // operations are stored in compressed blocks, each of which has a column for each common field.
 
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
-import { formatJson, parseJson } from './formats/json.ts';
 import type { History } from './history.ts';
 import type { Operation } from './operation.ts';
 import type { DraftOperation } from './pairing.ts';
 
 /** Few enough that an unpacked block is garbage before V8 moves it to the old generation. */
 const blockLength = 1024;
-/** Enough for the whole history of a default run, and for both ends of almost any call. */
-const maxRecentBlocks = 16;
+/** A call usually completes within this many blocks of its invocation. */
+const maxRecentBlocks = 4;
 
 /** The fields that have few different values. */
 interface Kind extends Pick<Operation, 'type' | 'f'> {
@@ -30,15 +29,32 @@ interface Columns {
   readonly others: [offset: number, fields: Partial<Operation>][];
 }
 
+const placeholder: Operation = { index: 0, type: 'info', process: 'nemesis', f: '' };
+
+/** JSON has no bigints, and writes null for a number that a file gave as 1e999. */
+function fitsJson(value: unknown): boolean {
+  if (typeof value === 'object' && value !== null) {
+    return Object.values(value).every(fitsJson);
+  }
+  return typeof value === 'number' ? Number.isFinite(value) : typeof value !== 'bigint';
+}
+
 class Blocks {
   readonly #packed: Uint8Array[] = [];
   readonly #kinds: Kind[] = [];
   readonly #kindNumbers = new Map<string, number>();
+  /** The operations that are kept as they are, by index. A block has only a placeholder for each. */
+  readonly #kept = new Map<number, Operation>();
   readonly #recent = new Map<number, readonly Operation[]>();
 
   add(operations: readonly Operation[]): void {
     const columns: Columns = { kind: [], time: [], process: [], key: [], value: [], others: [] };
-    operations.forEach(({ index, time, type, process, f, key, value, node, ...others }, offset) => {
+    operations.forEach((operation, offset) => {
+      const isKept = operation.process === 'nemesis' || !fitsJson(operation);
+      if (isKept) {
+        this.#kept.set(operation.index, operation);
+      }
+      const { index, time, type, process, f, key, value, node, ...others } = isKept ? placeholder : operation;
       const kind = { type, f, node, hasValue: value !== undefined };
       columns.kind.push(this.#kindNumbers.getOrInsertComputed(JSON.stringify(kind), () => this.#kinds.push(kind) - 1));
       columns.time.push(time ?? null);
@@ -49,7 +65,7 @@ class Blocks {
         columns.others.push([offset, others]);
       }
     });
-    const packed = zstdCompressSync(formatJson(columns), { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
+    const packed = zstdCompressSync(JSON.stringify(columns), { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
     // The result is a view of a larger buffer, which a copy does not keep alive.
     this.#packed.push(new Uint8Array(packed));
   }
@@ -68,10 +84,13 @@ class Blocks {
   }
 
   #unpack(number: number): Operation[] {
-    const columns = parseJson(zstdDecompressSync(this.#packed[number]!).toString()) as Columns;
+    const columns: Columns = JSON.parse(zstdDecompressSync(this.#packed[number]!).toString());
     const operations = columns.process.map((process, offset) => {
       const { type, f, node, hasValue } = this.#kinds[columns.kind[offset]!]!;
       const index = number * blockLength + offset;
+      if (process === placeholder.process) {
+        return this.#kept.get(index)!;
+      }
       const time = columns.time[offset] ?? null;
       const key = columns.key[offset] ?? null;
       const operation: DraftOperation = time === null ? { index, type, process, f } : { index, time, type, process, f };
@@ -93,7 +112,7 @@ class Blocks {
   }
 }
 
-/** Packs operations that were read from JSON, and whose indices count from 0. */
+/** Packs operations that were read from a file, and whose indices count from 0. */
 export function packHistory(operations: Iterable<Operation>): History {
   const blocks = new Blocks();
   const nemesis: Operation[] = [];

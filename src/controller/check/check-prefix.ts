@@ -11,7 +11,6 @@
 import { type Budget, withPollLimit } from '../../checker/budget.ts';
 import { checkSafely } from '../../checker/compose.ts';
 import { checkCorruptResults } from '../../checker/corrupt-results.ts';
-import { requestsOf } from '../../checker/health/failed-requests.ts';
 import type { LiveAnomaly } from '../../checker/health/live-anomalies.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
@@ -33,7 +32,7 @@ export interface PrefixChecker {
 /** Returns the earliest certain anomaly, if any. The result does not depend on the machine. */
 export function checkPrefix(spec: RunSpec, prefix: readonly Operation[]): LiveAnomaly | undefined {
   const anomalies = [
-    ...(checkCorruptResults(requestsOf(prefix))?.anomalies ?? []),
+    ...(checkCorruptResults(prefix)?.anomalies ?? []),
     ...(spec.workload.module === null ? workloadAnomalies(spec, prefix) : []),
     ...certainOutages(spec, prefix),
   ];

@@ -118,7 +118,7 @@ function checkStartedRun(
       events: checkEvents(history),
       protocol: protocolCheck(spec, history),
       replicas: checkReplicas(history, spec.system.comparesBytes),
-      results: checkCorruptResults(requestsOf(history)),
+      results: checkCorruptResults(history),
     }),
     ...correctnessCheckers(spec, workloadOf(spec, { workload }), limits),
     ...applicable({
