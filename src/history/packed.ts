@@ -2,12 +2,17 @@
 // operations are stored in compressed blocks, each of which has a column for each common field.
 
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { binarySearch } from '../base/binary-search.ts';
+import { sumOf } from '../base/numbers.ts';
 import type { History } from './history.ts';
 import type { Operation } from './operation.ts';
 import type { DraftOperation } from './pairing.ts';
 
-/** Few enough that an unpacked block is garbage before V8 moves it to the old generation. */
-const blockLength = 1024;
+/**
+ * A block ends at this size, by `sizeOf`: after a thousand small operations, or one long read. When
+ * unpacked, it is then garbage before V8 moves it to the old generation.
+ */
+const blockSize = 100_000;
 /** A call usually completes within this many blocks of its invocation. */
 const maxRecentBlocks = 4;
 
@@ -31,63 +36,85 @@ interface Columns {
 
 const placeholder: Operation = { index: 0, type: 'info', process: 'nemesis', f: '' };
 
-/** JSON has no bigints, and writes null for a number that a file gave as 1e999. */
-function fitsJson(value: unknown): boolean {
+/**
+ * Estimates the bytes of a value. Returns Infinity if JSON cannot hold it: that has no bigints, and
+ * writes null for a number that a file gave as 1e999.
+ */
+function sizeOf(value: unknown): number {
   if (typeof value === 'object' && value !== null) {
-    return Object.values(value).every(fitsJson);
+    return 8 + sumOf(Object.values(value), sizeOf);
   }
-  return typeof value === 'number' ? Number.isFinite(value) : typeof value !== 'bigint';
+  if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) {
+    return Infinity;
+  }
+  return 8 + (typeof value === 'string' ? value.length : 0);
+}
+
+function noColumns(): Columns {
+  return { kind: [], time: [], process: [], key: [], value: [], others: [] };
 }
 
 class Blocks {
+  length = 0;
   readonly #packed: Uint8Array[] = [];
+  /** The index of each block's first operation, and that of the open block. */
+  readonly #starts = [0];
   readonly #kinds: Kind[] = [];
   readonly #kindNumbers = new Map<string, number>();
-  /** The operations that are kept as they are, by index. A block has only a placeholder for each. */
+  /** The operations that are kept as they are, by index. A block has a placeholder for each. */
   readonly #kept = new Map<number, Operation>();
-  readonly #recent = new Map<number, readonly Operation[]>();
+  #open = { columns: noColumns(), size: 0 };
+  /** The blocks that were unpacked last, the latest first. */
+  #recent: { readonly start: number; readonly operations: readonly Operation[] }[] = [];
 
-  add(operations: readonly Operation[]): void {
-    const columns: Columns = { kind: [], time: [], process: [], key: [], value: [], others: [] };
-    operations.forEach((operation, offset) => {
-      const isKept = operation.process === 'nemesis' || !fitsJson(operation);
-      if (isKept) {
-        this.#kept.set(operation.index, operation);
-      }
-      const { index, time, type, process, f, key, value, node, ...others } = isKept ? placeholder : operation;
-      const kind = { type, f, node, hasValue: value !== undefined };
-      columns.kind.push(this.#kindNumbers.getOrInsertComputed(JSON.stringify(kind), () => this.#kinds.push(kind) - 1));
-      columns.time.push(time ?? null);
-      columns.process.push(process);
-      columns.key.push(key ?? null);
-      columns.value.push(value ?? null);
-      if (Object.keys(others).length > 0) {
-        columns.others.push([offset, others]);
-      }
-    });
-    const packed = zstdCompressSync(JSON.stringify(columns), { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
+  add(operation: Operation): void {
+    const size = sizeOf(operation);
+    const isKept = operation.process === 'nemesis' || size === Infinity;
+    if (isKept) {
+      this.#kept.set(this.length, operation);
+    }
+    const { index, time, type, process, f, key, value, node, ...others } = isKept ? placeholder : operation;
+    const { columns } = this.#open;
+    const kind = { type, f, node, hasValue: value !== undefined };
+    if (Object.keys(others).length > 0) {
+      columns.others.push([columns.kind.length, others]);
+    }
+    columns.kind.push(this.#kindNumbers.getOrInsertComputed(JSON.stringify(kind), () => this.#kinds.push(kind) - 1));
+    columns.time.push(time ?? null);
+    columns.process.push(process);
+    columns.key.push(key ?? null);
+    columns.value.push(value ?? null);
+
+    this.length++;
+    this.#open.size += isKept ? sizeOf(placeholder) : size;
+    if (this.#open.size >= blockSize) {
+      this.endBlock();
+    }
+  }
+
+  endBlock(): void {
+    const params = { [constants.ZSTD_c_compressionLevel]: 1 };
     // The result is a view of a larger buffer, which a copy does not keep alive.
-    this.#packed.push(new Uint8Array(packed));
+    this.#packed.push(new Uint8Array(zstdCompressSync(JSON.stringify(this.#open.columns), { params })));
+    this.#starts.push(this.length);
+    this.#open = { columns: noColumns(), size: 0 };
   }
 
   at(index: number): Operation {
-    const number = Math.floor(index / blockLength);
-    let block = this.#recent.get(number);
+    let block = this.#recent.find(({ start, operations }) => index >= start && index < start + operations.length);
     if (block === undefined) {
-      if (this.#recent.size === maxRecentBlocks) {
-        this.#recent.delete(this.#recent.keys().next().value!);
-      }
-      block = this.#unpack(number);
-      this.#recent.set(number, block);
+      const number = binarySearch(0, this.#starts.length, (i) => this.#starts[i]! > index) - 1;
+      block = { start: this.#starts[number]!, operations: this.#unpack(number) };
+      this.#recent = [block, ...this.#recent].slice(0, maxRecentBlocks);
     }
-    return block[index % blockLength]!;
+    return block.operations[index - block.start]!;
   }
 
   #unpack(number: number): Operation[] {
     const columns: Columns = JSON.parse(zstdDecompressSync(this.#packed[number]!).toString());
     const operations = columns.process.map((process, offset) => {
       const { type, f, node, hasValue } = this.#kinds[columns.kind[offset]!]!;
-      const index = number * blockLength + offset;
+      const index = this.#starts[number]! + offset;
       if (process === placeholder.process) {
         return this.#kept.get(index)!;
       }
@@ -116,20 +143,14 @@ class Blocks {
 export function packHistory(operations: Iterable<Operation>): History {
   const blocks = new Blocks();
   const nemesis: Operation[] = [];
-  let block: Operation[] = [];
-  let length = 0;
   for (const operation of operations) {
-    length++;
+    blocks.add(operation);
     if (operation.process === 'nemesis') {
       nemesis.push(operation);
     }
-    if (block.push(operation) === blockLength) {
-      blocks.add(block);
-      block = [];
-    }
   }
-  blocks.add(block);
-  return new PackedHistory(blocks, 0, length, nemesis);
+  blocks.endBlock();
+  return new PackedHistory(blocks, 0, blocks.length, nemesis);
 }
 
 class PackedHistory implements History {

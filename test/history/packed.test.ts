@@ -25,7 +25,7 @@ function historyOf(operations, length) {
 }
 
 it('a packed history and its slices behave like arrays', async () => {
-  const position = fc.oneof(fc.nat(2100), fc.constantFrom(0, 1023, 1024, 1025, 2048));
+  const position = fc.nat(2500);
   const property = fc.property(
     fc.array(operation, { minLength: 1 }),
     position,
