@@ -1,8 +1,8 @@
 // Orders the runs of a nightly test in containers, where there is time for only a few dozen. A
 // variant is a pair of a workload and a scenario. The test's queue lists every variant, the least
 // tested first. In the first round, each scenario has one turn, and `random` two. After that, three
-// runs of `random` follow each of the others, because its episodes search the widest. The sweep
-// gets as much time as all of them together.
+// runs of `random` follow each of the others, because its episodes search the widest. Sweeps lie
+// between them, for as much time as all of them are expected to take.
 //
 // Consecutive seeds cycle through the scenarios, and `scenarioPeriodOf` returns the length of that
 // cycle. Seed 1 selects the *standard* scenario, the default one.

@@ -1,7 +1,8 @@
-// Decides what a nightly run executes next. The runs of each test are numbered, and the waiting run
-// with the lowest number goes next, so the tests take turns. In containers, a run's number selects
+// Decides what a nightly run executes next. The runs of each test are numbered, and the test that
+// has started the fewest goes next, so the tests take turns. In containers, a run's number selects
 // its workload and scenario from the test's queue (queue.ts), unless it takes a detour around a
-// known failure (detour.ts).
+// known failure (detour.ts). A test's sweeps and its other runs share its time equally: whichever
+// kind has had less goes next.
 //
 // A run's seed follows from the nightly run's seed, the test and the run's number alone. So shards
 // (parallel jobs that divide the runs among themselves) need not talk to each other, and a resumed
@@ -13,6 +14,8 @@
 
 import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
+import { sumOf } from '../../base/numbers.ts';
+import { sweepScenario } from '../../controller/scenarios/sweep.ts';
 import type { RunRecord } from '../many/record.ts';
 import type { PlannedRun } from '../many/run-many.ts';
 import type { Shard } from '../many/summary.ts';
@@ -55,13 +58,15 @@ interface TestProgress {
   readonly streak: UnknownStreak;
   /** Only a test with a queue keeps its records, to find detours. */
   readonly records: RunRecord[];
+  /** The time of each started run of the queue, by its number. It is an estimate until it ends. */
+  readonly durationsMs: Map<number, number>;
 }
 
 /** Hands out one shard's runs. */
 export class Scheduler {
   /**
-   * Sorted by `rankOf`, and then by fewest recent runs. Among runs with the same index, that of
-   * the earlier test starts first.
+   * Sorted by `rankOf`, and then by fewest recent runs. Among tests that have started as many
+   * runs, the earlier one goes first.
    */
   readonly #tests: readonly TestProgress[];
   readonly #seed: number;
@@ -84,7 +89,15 @@ export class Scheduler {
       // that have only one run.
       const nextIndex = (shard.number - 1 - (position % shard.count) + shard.count) % shard.count;
       const streak = new UnknownStreak(test);
-      return { test, nextIndex, started: new Set<number>(), firstDurationMs: null, streak, records: [] };
+      return {
+        test,
+        nextIndex,
+        started: new Set<number>(),
+        firstDurationMs: null,
+        streak,
+        records: [],
+        durationsMs: new Map<number, number>(),
+      };
     });
     const shuffled = seededRandom(seed).fork('order of tests').shuffle(progress);
     this.#tests = shuffled.toSorted(
@@ -113,8 +126,14 @@ export class Scheduler {
       .filter(({ test, streak }) => test.backend === backend && streak.reasonToAbandon === null)
       .filter(({ test }) => !test.isRegressionTest || estimateDurationMs({ test }) <= allowedMs)
       .filter(({ test }) => test.furtherSeeds === undefined || !this.#unfixed.has(test.failure))
-      .flatMap((progress) => this.#waitingRuns(progress).find(fits) ?? [])
-      .sort((a, b) => a.index - b.index);
+      .flatMap((progress) => {
+        const waiting = this.#waitingRuns(progress);
+        const isSweepDue = sweepLeadMs(progress) < 0;
+        const due = waiting.find((each) => isSweep(each.variant) === isSweepDue && fits(each)) ?? waiting.find(fits);
+        return due === undefined ? [] : { due, turn: progress.nextIndex + progress.started.size * this.#shardCount };
+      })
+      .sort((a, b) => a.turn - b.turn)
+      .map(({ due }) => due);
     if (run === undefined) {
       return null;
     }
@@ -122,15 +141,21 @@ export class Scheduler {
     this.#markStarted(progress, run.index, estimateDurationMs(run));
     const detour = this.#detourOf(run, progress.records);
     if (detour?.kind === 'pass') {
+      progress.durationsMs.delete(run.index);
       return this.next(backend, fits);
     }
     return detour === null ? run : { ...run, faults: detour.faults };
   }
 
-  /** Runs whose number the user has fixed, and those that must show a fix, take no detour. */
+  /**
+   * Runs whose number the user has fixed, and those that must show a fix, take no detour. Nor does a
+   * sweep, which remembers the strikes and causes that fail.
+   */
   #detourOf({ test, variant, seed }: ScheduledRun, records: readonly RunRecord[]): Detour | null {
     const isFree = variant !== undefined && test.failure === undefined && !Number.isFinite(this.#runsPerTest);
-    return isFree && seededRandom(seed).fork('detour').fraction() < 0.5 ? detourOf(variant, records) : null;
+    return isFree && !isSweep(variant) && seededRandom(seed).fork('detour').fraction() < 0.5
+      ? detourOf(variant, records)
+      : null;
   }
 
   /** Records a run that has ended, possibly before the nightly run was resumed. */
@@ -152,6 +177,9 @@ export class Scheduler {
   #markStarted(progress: TestProgress, index: number, durationMs: number): void {
     if (index === 0) {
       progress.firstDurationMs = durationMs;
+    }
+    if (progress.test.queue !== undefined) {
+      progress.durationsMs.set(index, durationMs);
     }
     if (index >= progress.nextIndex) {
       progress.started.add(index);
@@ -193,6 +221,18 @@ export class Scheduler {
     const { first, step } = variant.seeds;
     return { test, index, variant, seed: first + step * (Math.floor(baseSeed / step) + index) };
   }
+}
+
+function isSweep(variant: Variant | undefined): boolean {
+  return variant?.scenario === sweepScenario.name;
+}
+
+/**
+ * How much more time a test's sweeps have had than its other runs. The queue allows for their
+ * expected durations, but a failure ends a run early, and a slow recovery prolongs it.
+ */
+function sweepLeadMs({ test: { queue = [] }, durationsMs }: TestProgress): number {
+  return sumOf(durationsMs, ([index, ms]) => (isSweep(queue[index % queue.length]) ? ms : -ms));
 }
 
 /** Ranks retests first, then regression tests, then ordinary tests, and further-seeds tests. */

@@ -159,6 +159,26 @@ describe('the default plan', () => {
     expect(share).toSatisfy((value: number) => value > 0.4 && value < 0.65);
   });
 
+  it.each([
+    { sweepS: 60, othersS: 250, shard: { number: 1, count: 1 } },
+    { sweepS: 400, othersS: 80, shard: { number: 1, count: 1 } },
+    { sweepS: 60, othersS: 250, shard: { number: 2, count: 2 } },
+  ])('gives it half too if runs take other times than expected: %j', async ({ sweepS, othersS, shard }) => {
+    const tests = await plan(etcd);
+    const scheduler = new Scheduler(tests, 7, Number.POSITIVE_INFINITY, shard);
+    const failure = { valid: false, signatures: [signatureOf('diverged')], endedEarlyAfter: ['kill'] };
+    const spentS = { sweep: 0, all: 0 };
+    while (spentS.all < 6000) {
+      const { test, index, variant } = scheduler.next('docker', () => true)!;
+      const { scenario } = variant!;
+      const seconds = scenario === 'sweep' ? sweepS : othersS;
+      scheduler.recordResult(recordOf(test.name, { index, scenario, seconds, ...(scenario === 'sweep' && failure) }));
+      spentS.sweep += scenario === 'sweep' ? seconds : 0;
+      spentS.all += seconds;
+    }
+    expect(spentS.sweep / spentS.all).toBeCloseTo(0.5, 1);
+  });
+
   it("keeps the user's time limit and workload", async () => {
     const runs = schedule(await plan({ backend: 'docker', timeLimit: 60 }), 10);
     expect(new Set(runs.map(({ variant }) => variant?.timeLimitMs))).toEqual(new Set([60_000]));
