@@ -146,8 +146,12 @@ export const importedTraits = new TraitTable({
  * whole history, not a slice.
  */
 export function traitsOf(history: History): TraitTable {
-  const event = Iterator.from(history).find((operation) => isEventEnd(operation, 'operation-traits'));
-  return event === undefined ? importedTraits : TraitTable.fromEventValue(event.value);
+  for (const operation of history) {
+    if (isEventEnd(operation, 'operation-traits')) {
+      return TraitTable.fromEventValue(operation.value);
+    }
+  }
+  return importedTraits;
 }
 
 /**

@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
-import { tileRun } from '../../bench/report/tile-run.mjs';
 import { check } from '../../src/api/index.ts';
 import { run, withDirectory, writeFiles } from './command-line.ts';
 
 const generator = join(import.meta.dirname, '../../bench/checker/soak-history.mjs');
+const { tileRun } = await import(join(import.meta.dirname, '../../bench/report/tile-run.mjs'));
 const heapOf = (mebibytes: number) => `--max-old-space-size=${mebibytes}`;
 
 it('a long history is valid in a small heap, and unknown in one that is too small', { tags: 'slow' }, async () => {

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { nemesisOperations } from '../../src/history/history.ts';
+import type { Operation } from '../../src/history/operation.ts';
 import { packHistory } from '../../src/history/packed.ts';
 
 const operation = fc.record(
@@ -20,8 +21,8 @@ const operation = fc.record(
 );
 
 /** Repeats a few operations until they fill several blocks. */
-function historyOf(operations, length) {
-  return Array.from({ length }, (_, index) => ({ index, ...operations[index % operations.length] }));
+function historyOf(operations: readonly object[], length: number) {
+  return Array.from({ length }, (_, index) => ({ index, ...operations[index % operations.length] }) as Operation);
 }
 
 it('a packed history and its slices behave like arrays', async () => {
@@ -38,7 +39,7 @@ it('a packed history and its slices behave like arrays', async () => {
         [packed, array],
         [packed.slice(start, end), array.slice(start, end)],
         [packed.slice(1).slice(start), array.slice(1).slice(start)],
-      ]) {
+      ] as const) {
         expect([...actual]).toEqual(expected);
         expect(nemesisOperations(actual)).toEqual(nemesisOperations(expected));
         expect([actual.length, actual.at(start), actual.at(-1 - end)]).toEqual([
@@ -67,6 +68,6 @@ it.each(
     (value) => ({ value }),
   ),
 )('keeps the unusual value %#', ({ value }) => {
-  const operation = { index: 0, type: 'ok', process: 1, f: 'read', value };
+  const operation = { index: 0, type: 'ok', process: 1, f: 'read', value } as const;
   expect([...packHistory([operation])]).toStrictEqual([operation]);
 });

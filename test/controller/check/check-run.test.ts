@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import { defineInvariant } from '../../../src/checker/define-invariant.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
-import { formatJson, parseJson } from '../../../src/history/formats/json.ts';
 import { packHistory } from '../../../src/history/packed.ts';
 import { getWorkload } from '../../../src/workload/workloads.ts';
 import { specOf } from '../../support/spec.ts';
@@ -44,9 +43,9 @@ it.each(['broadcast', 'register', 'append'])(
   { tags: 'integration' },
   async (workload) => {
     const spec = specOf({ backend: 'sim', workload, nemeses: ['kill:every=7s:for=1s'], timeLimitMs: 9000 }, 1);
-    const correct = parseJson(formatJson((await simulateRun(spec)).operations));
-    const timedOut = { type: 'info', error: { code: 'timeout', message: 'timed out' } };
-    const stalled = correct.map((each) => (each.type === 'ok' && each.time > 2e9 ? { ...each, ...timedOut } : each));
+    const { operations: correct } = await simulateRun(spec);
+    const timedOut = { type: 'info', error: { code: 'timeout', message: 'timed out' } } as const;
+    const stalled = correct.map((each) => (each.type === 'ok' && each.time! > 2e9 ? { ...each, ...timedOut } : each));
 
     for (const history of [correct, stalled]) {
       const results = checkRun(spec, history);
