@@ -13,8 +13,8 @@
 // the failure's options with new seeds, to gather evidence of a fix.
 
 import { present } from '../../base/assert.ts';
-import { seededRandom } from '../../base/random.ts';
 import { sumOf } from '../../base/numbers.ts';
+import { seededRandom } from '../../base/random.ts';
 import { sweepScenario } from '../../controller/scenarios/sweep.ts';
 import type { RunRecord } from '../many/record.ts';
 import type { PlannedRun } from '../many/run-many.ts';
