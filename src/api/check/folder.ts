@@ -5,9 +5,9 @@ import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { loadWorkload } from '../../controller/spec/user-module.ts';
+import { packHistory } from '../../controller/store/packed-history.ts';
 import { readTestRecord, runFiles, streamRunHistory, writeResults } from '../../controller/store/run-folder.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from '../../controller/store/stored-logs.ts';
-import { packHistory } from '../../history/packed.ts';
 import { renderRunReport } from '../../report/write-report.ts';
 import { type CheckValues, checkerOptions, checkRequestOf } from './options.ts';
 

@@ -148,8 +148,8 @@ export class Scheduler {
   }
 
   /**
-   * Runs whose number the user has fixed, and those that must show a fix, take no detour. Nor does a
-   * sweep, which remembers the strikes and causes that fail.
+   * Runs whose number the user has fixed, and those that must show a fix, take no detour. Nor does
+   * a sweep, which remembers the strikes and causes that fail.
    */
   #detourOf({ test, variant, seed }: ScheduledRun, records: readonly RunRecord[]): Detour | null {
     const isFree = variant !== undefined && test.failure === undefined && !Number.isFinite(this.#runsPerTest);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { defineInvariant } from '../../../src/checker/define-invariant.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
-import { packHistory } from '../../../src/history/packed.ts';
+import { packHistory } from '../../../src/controller/store/packed-history.ts';
 import { getWorkload } from '../../../src/workload/workloads.ts';
 import { specOf } from '../../support/spec.ts';
 

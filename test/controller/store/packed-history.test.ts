@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { nemesisOperations } from '../../src/history/history.ts';
-import type { Operation } from '../../src/history/operation.ts';
-import { packHistory } from '../../src/history/packed.ts';
+import { packHistory } from '../../../src/controller/store/packed-history.ts';
+import { nemesisOperations } from '../../../src/history/history.ts';
+import type { Operation } from '../../../src/history/operation.ts';
 
 const operation = fc.record(
   {

@@ -2,11 +2,11 @@
 // operations are stored in compressed blocks, each of which has a column for each common field.
 
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
-import { binarySearch } from '../base/binary-search.ts';
-import { sumOf } from '../base/numbers.ts';
-import type { History } from './history.ts';
-import type { Operation } from './operation.ts';
-import type { DraftOperation } from './pairing.ts';
+import { binarySearch } from '../../base/binary-search.ts';
+import { sumOf } from '../../base/numbers.ts';
+import type { History } from '../../history/history.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { DraftOperation } from '../../history/pairing.ts';
 
 /**
  * A block ends at this size, by `sizeOf`: after a thousand small operations, or one long read. When
