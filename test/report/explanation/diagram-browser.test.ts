@@ -92,8 +92,9 @@ describe.skipIf(chromiumPath === false)('the diagram in a browser', () => {
     [390, 'dark'],
   ] as const)('shows the cause, and hostile text as text (%d px, %s)', async (width, colorScheme) => {
     const { page, errors } = await open('', { width, colorScheme });
-    expect(await current(page).textContent()).toContain('Cause n1 responds too early');
-    await expectInSight(page, current(page));
+    // The cursor begins at the client's operation, which is an earlier row here.
+    expect(await current(page).textContent()).toContain('before 49');
+    await expectInSight(page, row(page, 'Cause n1 responds too early'));
     expect(await page.locator('#diagram svg').isVisible()).toBe(width > 390);
     expect(await page.locator('#diagram-note').textContent()).toContain('Not shown: 12 messages');
     expect(await page.locator('#diagram .source').textContent()).toBe(`src/${hostile}.ts:7`);
