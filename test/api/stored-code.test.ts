@@ -98,7 +98,9 @@ describe('a module that only stored data names', { tags: 'slow' }, () => {
       expect((await runSafely(folder, `nightly merge ${night} --nightly-dir merged`)).status).toBe(1);
 
       edit(manifest, /"id": "/g, '"id": "../');
-      expect((await runSafely(folder, `nightly merge ${night}`)).stderr).toMatch(/invalid\s+manifest\.id/);
+      expect((await runSafely(folder, `nightly merge ${night}`)).stderr).toMatch(
+        /manifest\.json has a missing or invalid\s+id/,
+      );
 
       edit(join(folder, 'nightly-runs/ledger.json'), 'system.ts', 'planted.mjs');
       expect((await runSafely(folder, nightly)).stderr).toMatch(refusal);

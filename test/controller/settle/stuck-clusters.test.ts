@@ -187,6 +187,6 @@ describe('on the Raft library', () => {
       return node.name === 'n3' && reported.boot! > 1 ? { ...reported, members: reported.members!.slice(1) } : reported;
     };
     const { found } = await run({ ...opaque, status }, { nemeses: ['kill:nodes=n1:at=1:for=1'] });
-    expect(found).toMatch(/^members-differ: n3 and/);
+    expect(found).toMatch(/^same-members: n3 and/);
   });
 });
