@@ -1,9 +1,9 @@
 import type { Operation } from './operation.ts';
 
 /**
- * What the checks of a run may do with its history. An array allows it, and so does a
- * `PackedHistory`, which makes its operations anew whenever they are read. So compare operations by
- * their indices, and collect only those that you need: a long run has millions.
+ * A history as the checks of a run read it. An array is one, and so is a `PackedHistory`, which
+ * makes its operations anew whenever they are read. So compare operations by their indices, and
+ * collect only those that you need: a long run has millions.
  */
 export interface History extends Iterable<Operation> {
   readonly length: number;
