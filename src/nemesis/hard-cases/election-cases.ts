@@ -98,13 +98,18 @@ const outdatedCandidate: HardCase = {
     const cut = context.disable(leader);
     // In containers, `disable` goes on to verify the cut, and the leader may step down meanwhile.
     await Promise.race([cut, watch.sleep(0.3)]);
+    // Test a guess now: once the log is filled, the election may be over, and no write stalls.
+    const isGuessed = !watch.knowsLeader;
+    if (isGuessed && (await followersStillServe(context))) {
+      return noSuccessor(watch);
+    }
     load.restrict(forwards ? { nodes: [leader] } : null);
     const [isolation] = await Promise.all([cut, watch.sleep(0.3)]);
     // If followers do not forward writes, stop the old leader's clients, which may be redirected to
     // the successor. A system without `status` needs one write to reveal who the successor is.
     const writers = forwards ? [leader] : [];
     load.restrict(watch.hasStatus ? { nodes: writers } : { nodes: followers, maxWrites: 1 });
-    const successor = await watch.forSuccessor(followers);
+    const successor = await (isGuessed ? watch.forLeader(followers) : watch.forSuccessor(followers));
     if (successor === null) {
       return noSuccessor(watch);
     }
@@ -140,6 +145,17 @@ const outdatedCandidate: HardCase = {
     return isEstimated ? unobservable('lastIndex', 'the longer log') : result;
   },
 };
+
+/** Lets clients send one write to the followers, and tells whether it succeeds without a stall. */
+async function followersStillServe({ followers, watch, load }: CaseContext): Promise<boolean> {
+  const sinceNs = watch.nowNs();
+  const countWrites = watch.writeCounter(followers);
+  const hasSucceeded = () => countWrites() > 0;
+  const hasBegun = () => hasSucceeded() || followers.some((node) => watch.openWrites(node, sinceNs) > 0);
+  load.restrict({ nodes: followers, maxWrites: 1 });
+  await watch.until(hasBegun, watch.timeoutMs('request'), 'fast');
+  return watch.until(hasSucceeded, watch.timeoutMs('injection'), 'fast');
+}
 
 /** Returns how far `node` is ahead of `other`, or null if the status does not tell. */
 async function indexLead({ watch }: CaseContext, field: 'lastIndex' | 'commitIndex', node: string, other: string) {

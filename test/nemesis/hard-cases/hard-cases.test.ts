@@ -141,6 +141,21 @@ it('claims nothing about elections or logs that it cannot see without `status`',
   expect(outcomes.join('; ')).not.toMatch(/no new leader|had no uncommitted|was not longer/);
 });
 
+it('recognises the right guess of a leader, even if the election is over before its log is filled', async () => {
+  const { status: _status, ...blind } = opaque;
+  const request = {
+    ...light,
+    nemeses: ['partition:case=outdated-candidate'],
+    system: systemOf(blind),
+    nodeCount: 3,
+    concurrency: { perNode: 6 },
+    timeLimitMs: 30_000,
+  };
+  const { results } = await simulateRun(specOf(request, 7), definitionsOf(requestOf(request)));
+  // A wrong guess leaves the leader in place, so one of three guesses is right.
+  expect(results.hardCases?.slice(0, 3)).toContainEqual(expect.objectContaining({ isTried: true }));
+});
+
 it('keeps to a time limit, and names the cases for which it left no time', async () => {
   const { hardCases: attempts = [], faults } = await run('partition', { nodeCount: 3, rate: 20 });
   expect(faults.at(-1)!.stopTime).toBeLessThan(11e9);
