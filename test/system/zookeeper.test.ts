@@ -48,3 +48,12 @@ it('takes the end of that stretch from neither a follower nor a deposed leader',
   await digestOf('n3', { mode: 'follower', zxid: 140, digests: { 128: 1 } });
   expect(await digestOf('n2', { mode: 'follower', zxid: 260, digests: { 128: -1, 256: -2 } })).toBeUndefined();
 });
+
+it('reports the other digest that a server has replayed from its own files', async () => {
+  const digestOf = await startCluster();
+  const leader = { mode: 'leader', zxid: 130, digests: { 128: 1 } } as const;
+  await digestOf('n1', leader);
+  await digestOf('n1', leader);
+  await digestOf('n1', { ...leader, zxid: 260, digests: { 128: 1, 256: 2 } });
+  expect(await digestOf('n1', { ...leader, zxid: 260, digests: { 256: -2 } })).toEqual({ index: 256, digest: '-2' });
+});
