@@ -216,7 +216,8 @@ function pollDigests(run: Run, view: ClusterView, members: readonly string[], ti
       doubt,
       stats: { indexes },
     };
-    const leftOut = reporting.filter((node) => !nodes.includes(node));
+    // A member that never had a digest may be a witness, but then one digest has nothing to equal.
+    const leftOut = (nodes.length === 1 ? view.members : reporting).filter((node) => !nodes.includes(node));
     return { ...result, ...describeLeftOut(leftOut, nodes.length) };
   };
 }

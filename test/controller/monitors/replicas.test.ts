@@ -27,6 +27,7 @@ it.each([
   [`{ index: '1', digest: 'a' }`, 2, /reported no digest: .*expected { index: an integer/],
   [`async () => { throw new Error('no such endpoint'); }`, 2, /reported no digest: .*no such endpoint/],
   [`node.name === 'n3' && ++polls > 3 ? undefined : { index: 1, digest: 'a' }`, 0, /status of n3 had no digest/],
+  [`node.name === 'n1' ? { index: 1, digest: 'a' } : undefined`, 0, /status of n2 and n3 had no digest/],
 ])('says why not all replicas agreed if `applied` is %s', async (applied, expectedStatus, output) => {
   const { status, stdout } = await withDirectory((directory) => {
     const module = join(directory, 'system.mjs');
