@@ -128,8 +128,8 @@ export class Scheduler {
       .filter(({ test }) => test.furtherSeeds === undefined || !this.#unfixed.has(test.failure))
       .flatMap((progress) => {
         const waiting = this.#waitingRuns(progress);
-        const isSweepDue = sweepLeadMs(progress) < 0;
-        const due = waiting.find((each) => isSweep(each.variant) === isSweepDue && fits(each)) ?? waiting.find(fits);
+        const sweeps = isSweepDue(progress);
+        const due = waiting.find((each) => isSweep(each.variant) === sweeps && fits(each)) ?? waiting.find(fits);
         return due === undefined ? [] : { due, turn: progress.nextIndex + progress.started.size * this.#shardCount };
       })
       .sort((a, b) => a.turn - b.turn)
@@ -228,11 +228,17 @@ function isSweep(variant: Variant | undefined): boolean {
 }
 
 /**
- * How much more time a test's sweeps have had than its other runs. The queue allows for their
+ * Whether a test's sweeps have had less time than its other runs. The queue allows for their
  * expected durations, but a failure ends a run early, and a slow recovery prolongs it.
  */
-function sweepLeadMs({ test: { queue = [] }, durationsMs }: TestProgress): number {
-  return sumOf(durationsMs, ([index, ms]) => (isSweep(queue[index % queue.length]) ? ms : -ms));
+function isSweepDue({ test: { queue = [] }, durationsMs, records }: TestProgress): boolean {
+  const wasSweep = (index: number) => isSweep(queue[index % queue.length]);
+  // A few runs in a row without a verdict abandon the test, although the other kind might get one.
+  const last = records.at(-1);
+  if (last?.noVerdict !== undefined) {
+    return !wasSweep(last.index);
+  }
+  return sumOf(durationsMs, ([index, ms]) => (wasSweep(index) ? ms : -ms)) < 0;
 }
 
 /** Ranks retests first, then regression tests, then ordinary tests, and further-seeds tests. */

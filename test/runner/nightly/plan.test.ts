@@ -179,6 +179,19 @@ describe('the default plan', () => {
     expect(spentS.sweep / spentS.all).toBeCloseTo(0.5, 1);
   });
 
+  it('does not abandon a test because only its short sweeps get no verdict', async () => {
+    const scheduler = new Scheduler(await plan(etcd), 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 });
+    const unknown = { valid: 'unknown', noVerdict: { code: 'harness', status: 2, sentence: 'no agent' } };
+    for (let turn = 0; turn < 20; turn++) {
+      const run = scheduler.next('docker', () => true);
+      expect(run, `run ${turn}`).not.toBeNull();
+      const { scenario } = run!.variant!;
+      const startedAt = new Date(turn * 300_000).toISOString();
+      const result = scenario === 'sweep' ? { seconds: 60, ...unknown } : { seconds: 250 };
+      scheduler.recordResult(recordOf(run!.test.name, { index: run!.index, scenario, startedAt, ...result }));
+    }
+  });
+
   it("keeps the user's time limit and workload", async () => {
     const runs = schedule(await plan({ backend: 'docker', timeLimit: 60 }), 10);
     expect(new Set(runs.map(({ variant }) => variant?.timeLimitMs))).toEqual(new Set([60_000]));
