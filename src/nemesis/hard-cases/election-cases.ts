@@ -100,7 +100,7 @@ const outdatedCandidate: HardCase = {
     await Promise.race([cut, watch.sleep(0.3)]);
     // Test a guess now: once the log is filled, the election may be over, and no write stalls.
     const isGuessed = !watch.knowsLeader;
-    if (isGuessed && (await followersStillServe(context))) {
+    if (isGuessed && !(await doesWriteStall(context))) {
       return noSuccessor(watch);
     }
     load.restrict(forwards ? { nodes: [leader] } : null);
@@ -146,15 +146,15 @@ const outdatedCandidate: HardCase = {
   },
 };
 
-/** Lets clients send one write to the followers, and tells whether it succeeds without a stall. */
-async function followersStillServe({ followers, watch, load }: CaseContext): Promise<boolean> {
+/** Lets clients send one write to the followers, and tells whether it was seen to stall. */
+async function doesWriteStall({ followers, watch, load }: CaseContext): Promise<boolean> {
   const sinceNs = watch.nowNs();
   const countWrites = watch.writeCounter(followers);
   const hasSucceeded = () => countWrites() > 0;
   const hasBegun = () => hasSucceeded() || followers.some((node) => watch.openWrites(node, sinceNs) > 0);
   load.restrict({ nodes: followers, maxWrites: 1 });
-  await watch.until(hasBegun, watch.timeoutMs('request'), 'fast');
-  return watch.until(hasSucceeded, watch.timeoutMs('injection'), 'fast');
+  const isSent = await watch.until(hasBegun, watch.timeoutMs('request'), 'fast');
+  return isSent && !(await watch.until(hasSucceeded, watch.timeoutMs('injection'), 'fast'));
 }
 
 /** Returns how far `node` is ahead of `other`, or null if the status does not tell. */
