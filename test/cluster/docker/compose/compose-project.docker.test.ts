@@ -64,6 +64,13 @@ async function composeUp(): Promise<void> {
 const containersOf = () =>
   docker.listContainers({ all: true, filters: { label: [`com.docker.compose.project=${project}`] } });
 
+async function composeDown(): Promise<void> {
+  for (const { Id } of await containersOf()) {
+    await docker.getContainer(Id).remove({ force: true, v: true });
+  }
+  await docker.getNetwork(project).remove();
+}
+
 const attached = (runId: string, nodes = services) => {
   runIds.push(runId);
   const image = { compose: project, services: nodes };
@@ -78,12 +85,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', (
     ({ docker } = await connectEngine());
     await composeUp();
   });
-  afterAll(async () => {
-    for (const { Id } of await containersOf()) {
-      await docker.getContainer(Id).remove({ force: true, v: true });
-    }
-    await docker.getNetwork(project).remove();
-  });
+  afterAll(composeDown);
 
   it('are restored when the cluster stops, regardless of active faults', async () => {
     const before = (await containersOf()).map(({ Id }) => Id).sort();
@@ -157,6 +159,8 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', (
   });
 
   describe('conform to the port', () => {
+    // The scenarios count the nodes' starts, and the tests above have restarted some.
+    beforeAll(() => composeDown().then(composeUp));
     clusterConformance('A compose project', () => ({
       isAttached: true,
       cluster: attached(newRunId()),
