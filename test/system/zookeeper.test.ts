@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import type { ClusterInfo, NodeStatus, TestedNode } from '../../src/index.ts';
+import type { NodeStatus } from '../../src/index.ts';
 import zookeeper from '../../systems/zookeeper.ts';
 
 interface State {
@@ -19,12 +19,12 @@ async function startCluster() {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
-  const cluster = { id: randomUUID() } as unknown as ClusterInfo;
+  const cluster = { id: randomUUID() };
 
   return async (name: string, { mode, zxid, digests }: State) => {
     const lines = Object.entries(digests).map(([index, digest]) => `${Number(index).toString(16)}: ${digest}\n`);
     answers = { srvr: `Zxid: 0x${zxid.toString(16)}\nMode: ${mode}\n`, hash: lines.join('') };
-    const status = await zookeeper.status!({ name, host: '127.0.0.1', port } as TestedNode, cluster);
+    const status = await zookeeper.status!({ name, host: '127.0.0.1', port } as never, cluster as never);
     return (status as NodeStatus).applied;
   };
 }
