@@ -181,7 +181,8 @@ describe('the default plan', () => {
 
   it('does not abandon a test because only its short sweeps get no verdict', async () => {
     const scheduler = new Scheduler(await plan(etcd), 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 });
-    const unknown = { valid: 'unknown', noVerdict: { code: 'harness', status: 2, sentence: 'no agent' } } as const;
+    const noVerdict = { code: 'harness', status: 2, sentence: 'no agent', remedy: null };
+    const unknown = { valid: 'unknown', noVerdict } as const;
     for (let turn = 0; turn < 20; turn++) {
       const run = scheduler.next('docker', () => true);
       expect(run, `run ${turn}`).not.toBeNull();
